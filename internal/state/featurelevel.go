@@ -9,7 +9,7 @@ import (
 
 // FeatureLevel is the newest level of commands that this version of the program understands. A
 // command says which level it needs; one above ours stops this node from applying.
-const FeatureLevel = 10
+const FeatureLevel = 12
 
 // level is the [FeatureLevel] that a change needs. A new type of change has the next one, so that it is
 // not proposed before all members understand it.
@@ -43,6 +43,11 @@ const (
 	LevelQuotas = 9
 	// LevelServices is that of retryOn, totalTimeout, discovery, credential, clientCertificate, and mirroring to a service.
 	LevelServices = 10
+	// LevelRollouts is that of candidates with steps or a namespace, and of the record of applied resource files.
+	LevelRollouts = 11
+	// LevelRoutes is that of hosts, when and rewrite in routes, errors in namespaces, and the options of validate that
+	// came with them.
+	LevelRoutes = 12
 )
 
 // levelOfData is the level that a resource needs, as it is stored.
