@@ -11,13 +11,16 @@ func (c *call) seenTransaction(t *state.Transaction) *state.Transaction {
 		return t
 	}
 	seen := *t
+	if !c.rights.seesCandidate(t.Canary.Namespace) {
+		seen.Canary = state.CanaryEvent{}
+	}
 	seen.Changes = nil
 	for _, rev := range t.Changes {
 		if c.rights.see(rev.Key) == nil {
 			seen.Changes = append(seen.Changes, rev)
 		}
 	}
-	if len(seen.Changes) == 0 {
+	if len(seen.Changes) == 0 && seen.Canary.ID == "" {
 		return nil
 	}
 	return &seen

@@ -92,13 +92,13 @@ func needed(endpoint string) string {
 		return "admin"
 	case raft && !slices.Contains([]string{"AddVoter", "AddNonvoter", "DemoteVoter", "RemoveServer", "LeadershipTransfer", "LeadershipTransferToServer", "Snapshot", "Shutdown"}, command):
 		return "read*"
-	case shows && (strings.HasPrefix(path, "/cluster/") || slices.Contains([]string{"/changelog", "/candidate", "/api/v1/domain/{namespace}/{name}/status"}, path)):
+	case shows && (strings.HasPrefix(path, "/cluster/") || slices.Contains([]string{"/changelog", "/api/v1/domain/{namespace}/{name}/status"}, path)):
 		return "read*"
 	case shows:
 		return "read"
 	case strings.HasPrefix(path, "/cluster/"), raft:
 		return "admin"
-	case strings.HasPrefix(path, "/candidate"), strings.HasPrefix(path, "/api/v1/namespace"), strings.HasPrefix(path, "/api/v1/domain"):
+	case strings.HasPrefix(path, "/api/v1/namespace"), strings.HasPrefix(path, "/api/v1/domain"):
 		return "write*"
 	}
 	return "write"

@@ -49,7 +49,7 @@ type App interface {
 	RunScheduled(ctx context.Context, module resource.Key) error
 	// TestModule has a module answer a request, without any effect. It is called after State.
 	TestModule(ctx context.Context, test ModuleTest) (*ModuleTestResult, error)
-	// Candidate reports how the candidate does on all nodes; nil if there is none. It is called after State.
+	// Candidate reports how the newest candidate does on all nodes; nil if there is none. It is called after State.
 	Candidate() *candidate.Report
 	// Tail shows what happens on all nodes.
 	Tail() *tail.Hub
@@ -119,6 +119,9 @@ type Status struct {
 	Members []Member `json:"members"`
 	// Services are this node's problems with the secrets, the discovery and the upstreams of services.
 	Services []string `json:"services,omitempty"`
+	// Candidates describe the rehearsals and canaries, and how recent canaries have ended; only the status of the cluster
+	// has them.
+	Candidates []string `json:"candidates,omitempty"`
 	// Next says what to do now, what matters most first; only the status of the cluster has it.
 	Next []string `json:"next"`
 	// Clustered tells whether the configuration has a cluster that others can join.

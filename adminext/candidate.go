@@ -2,29 +2,134 @@ package adminext
 
 import (
 	"net/http"
-	"net/url"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/batch"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-const (
-	maxRehearsal     = 24 * time.Hour
-	defaultMaxErrors = 0.01
-)
+// candidateReporter is an [App] that can report on each of several candidates.
+type candidateReporter interface {
+	// CandidateReport returns nil if the node does not have the candidate yet.
+	CandidateReport(id string) *candidate.Report
+}
 
-// candidateReport shows how the candidate does.
-func candidateReport(c *call) (*reply, error) {
-	report := c.app.Candidate()
-	if report == nil {
-		return nil, resource.Errorf(resource.NotFound, "there is no candidate")
+// reportOf reports how a candidate does.
+func (c *call) reportOf(rec *candidate.Record) (report *candidate.Report) {
+	if reporter, ok := c.app.(candidateReporter); ok {
+		report = reporter.CandidateReport(rec.ID)
+	} else {
+		report = c.app.Candidate()
 	}
-	return dataReply(http.StatusOK, report, nil), nil
+	if report == nil || report.ID != rec.ID {
+		report = candidate.NewReport(rec, time.Now())
+		report.Conclude(rec, time.Now())
+	}
+	return report
+}
+
+// seesCandidate reports whether the caller may see the candidate of a namespace, or that of all.
+func (a *rights) seesCandidate(namespace string) bool {
+	return a.everywhere() || namespace != "" && a.within(namespace)
+}
+
+// visibleCandidates returns those that the caller may see, the oldest first.
+func (c *call) visibleCandidates() ([]*change.Candidate, error) {
+	all, err := change.StoredCandidates(c.db)
+	return slices.DeleteFunc(all, func(one *change.Candidate) bool { return !c.rights.seesCandidate(one.Namespace) }), err
+}
+
+// selectCandidate returns the one that the query names by id or namespace, or else the only one in question. With
+// preferRunning, finished ones are not in question if one is running.
+func (c *call) selectCandidate(preferRunning bool) (*candidate.Record, error) {
+	all, err := c.visibleCandidates()
+	if err != nil {
+		return nil, err
+	}
+	keep := func(wanted func(*change.Candidate) bool) []*change.Candidate {
+		return slices.DeleteFunc(slices.Clone(all), func(one *change.Candidate) bool { return !wanted(one) })
+	}
+	now, query := time.Now(), c.r.URL.Query()
+	switch id, namespace := query.Get("id"), query.Get("namespace"); {
+	case id != "":
+		all = keep(func(one *change.Candidate) bool { return one.ID == id })
+	case namespace == resource.Everywhere:
+		all = keep(func(one *change.Candidate) bool { return one.Namespace == "" })
+	case namespace != "":
+		if err := c.rights.in(namespace); err != nil {
+			return nil, err
+		}
+		all = keep(func(one *change.Candidate) bool { return one.Overlaps(namespace) })
+	}
+	all = keep(func(one *change.Candidate) bool { // an author who starts a new candidate is done with a finished one
+		return !slices.ContainsFunc(all, func(later *change.Candidate) bool {
+			return later.Author == one.Author && later.Began.After(one.Began) && one.Over(later.Began)
+		})
+	})
+	if running := keep(func(one *change.Candidate) bool { return !one.Over(now) }); preferRunning && len(running) > 0 {
+		all = running
+	}
+	if own := keep(func(one *change.Candidate) bool { return one.Namespace == query.Get("namespace") }); len(all) > 1 && query.Get("namespace") != "" {
+		all = own
+	}
+	switch len(all) {
+	case 0:
+		return nil, change.ErrNoCandidate()
+	case 1:
+		return all[0].Record, nil
+	}
+	var scopes []string
+	for _, one := range all {
+		scopes = append(scopes, candidate.Scope(one.Namespace))
+	}
+	return nil, resource.Errorf(resource.Conflict, "there are candidates in %s: select one by its namespace (-n), or by * for that of all namespaces", strings.Join(scopes, ", "))
+}
+
+// selectCurrent is selectCandidate for a change, which must not miss a candidate that another node has just stored.
+func (c *call) selectCurrent(preferRunning bool) (*candidate.Record, error) {
+	if err := c.app.Barrier(c.r.Context()); err != nil {
+		return nil, err
+	}
+	return c.selectCandidate(preferRunning)
+}
+
+// listCandidates reports on all candidates.
+func listCandidates(c *call) (*reply, error) {
+	all, err := c.visibleCandidates()
+	reports := []*candidate.Report{}
+	for _, one := range all {
+		reports = append(reports, c.reportOf(one.Record))
+	}
+	return okReply(reports, err)
+}
+
+// candidateReport shows how a candidate does. By its id, a canary is found in the history after it is gone.
+func candidateReport(c *call) (*reply, error) {
+	rec, err := c.selectCandidate(true)
+	if err == nil {
+		return okReply(c.reportOf(rec), nil)
+	}
+	id := c.r.URL.Query().Get("id")
+	if id == "" || resource.CodeOf(err) != resource.NotFound {
+		return nil, err
+	}
+	end, err := change.CanaryEnd(c.db, id)
+	if err != nil {
+		return nil, err
+	}
+	if end == nil || !c.rights.seesCandidate(end.Canary.Namespace) {
+		return nil, change.ErrNoCandidate()
+	}
+	report := candidate.NewReport(&candidate.Record{ID: id, Namespace: end.Canary.Namespace, Mode: candidate.Canary, Ends: end.Time, Changes: []candidate.Change{}}, end.Time)
+	if report.State, report.Reason = end.Canary.Action, end.Canary.Detail; report.State == candidate.Promoted {
+		report.Index = end.Index
+	}
+	return okReply(report, nil)
 }
 
 // tryCandidate tries changes, which come as for apply.
@@ -44,50 +149,19 @@ func tryCandidate(c *call) (*reply, error) {
 	if err != nil {
 		return nil, batch.Locate(err, changes)
 	}
-	return dataReply(http.StatusOK, c.app.Candidate(), results.Warnings), nil
+	return dataReply(http.StatusOK, c.reportOf(record), results.Warnings), nil
 }
 
-// readTrial reads how a candidate is to be tried.
-func readTrial(rawQuery string) (*candidate.Record, error) {
-	query, err := url.ParseQuery(rawQuery)
-	if err != nil {
-		return nil, resource.Errorf(resource.BadRequest, "invalid query: write 5%%25 for 5%%, or 5")
-	}
-	rehearse, canary := query.Get("rehearse"), query.Get("canary")
-	if (rehearse == "") == (canary == "") {
-		return nil, resource.Errorf(resource.BadRequest, "either rehearse, such as 60s, or canary, such as 5%%, is required")
-	}
-	if rehearse != "" {
-		d, err := time.ParseDuration(rehearse)
-		if err != nil || d < time.Second || d > maxRehearsal {
-			return nil, resource.Errorf(resource.BadRequest, "rehearse must be from 1s to 24h, not %q", rehearse)
-		}
-		return &candidate.Record{Mode: candidate.Rehearsal, Ends: time.Now().Add(d).UTC()}, nil
-	}
-	r := &candidate.Record{Mode: candidate.Canary, MaxErrors: defaultMaxErrors}
-	if r.Share, err = percentage(canary); err != nil || r.Share == 0 {
-		return nil, resource.Errorf(resource.BadRequest, "canary must be a share of the clients such as 5%%, not %q", canary)
-	}
-	if text := query.Get("maxErrors"); text != "" {
-		if r.MaxErrors, err = percentage(text); err != nil {
-			return nil, resource.Errorf(resource.BadRequest, "maxErrors must be a percentage such as 1%%, not %q", text)
-		}
-	}
-	return r, nil
-}
-
-// percentage reads 5% or 5 as 0.05.
-func percentage(text string) (float64, error) {
-	n, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
-	if err == nil && !(n >= 0 && n <= 100) {
-		err = strconv.ErrRange
-	}
-	return n / 100, err
-}
-
-// promoteCandidate makes the changes of the candidate.
+// promoteCandidate makes the changes of a candidate.
 func promoteCandidate(c *call) (*reply, error) {
-	changes, results, err := c.app.Writer().Promote(c.r.Context())
+	rec, err := c.selectCurrent(false)
+	if err != nil {
+		return nil, err
+	}
+	if stopped := c.reportOf(rec).Stopped; stopped != "" {
+		return nil, resource.Errorf(resource.Conflict, "the candidate was aborted: %s", stopped)
+	}
+	changes, results, err := c.app.Writer().Promote(c.r.Context(), rec.ID)
 	c.warn(results.Warnings)
 	c.index = max(c.index, results.Index)
 	if err != nil {
@@ -96,10 +170,54 @@ func promoteCandidate(c *call) (*reply, error) {
 	return dataReply(http.StatusOK, applyBodyOf(changes, results), results.Warnings), nil
 }
 
-// endCandidate ends the candidate, and forgets it. The answer has the last report.
+// endCandidate ends a candidate, and forgets it. The response has the last report.
 func endCandidate(c *call) (*reply, error) {
-	last := c.app.Candidate()
-	index, err := c.app.Writer().EndCandidate(c.r.Context())
+	rec, err := c.selectCurrent(true)
+	if err != nil {
+		return nil, err
+	}
+	last := c.reportOf(rec)
+	index, err := c.app.Writer().EndCandidate(c.r.Context(), rec.ID)
 	c.index = max(c.index, index)
 	return okReply(last, err)
+}
+
+// recentEnds is how far back the status shows the ends of canaries, in time and in transactions.
+const (
+	recentEnds      = 24 * time.Hour
+	recentEndsLimit = 100
+)
+
+// candidateSummaries describes the candidates, and the last canary of each namespace that is gone.
+func (c *call) candidateSummaries() (lines []string, err error) {
+	all, err := c.visibleCandidates()
+	if err != nil {
+		return nil, err
+	}
+	shown := map[string]bool{}
+	for _, one := range all {
+		lines, shown[one.Namespace] = append(lines, c.reportOf(one.Record).Summary()), true
+	}
+	err = c.db.View(func(r *state.Reader) error {
+		read := 0
+		for t, err := range r.History(0) {
+			if read++; err != nil || read > recentEndsLimit || time.Since(t.Time) > recentEnds {
+				return err
+			}
+			if e := t.Canary; e.ID != "" && !shown[e.Namespace] && (e.Action == candidate.Promoted || e.Action == candidate.Aborted) {
+				shown[e.Namespace] = true
+				lines = append(lines, canaryEventOf(t).String()+", at "+t.Time.Format(time.RFC3339))
+			}
+		}
+		return nil
+	})
+	return lines, err
+}
+
+// canaryEventOf returns the canary event of a transaction, or nil.
+func canaryEventOf(t *state.Transaction) *resource.CanaryEvent {
+	if t.Canary.ID == "" {
+		return nil
+	}
+	return new(resource.CanaryEvent(t.Canary))
 }

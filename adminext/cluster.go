@@ -67,6 +67,9 @@ func (c *call) fullStatus() (Status, error) {
 	if status.Members, err = c.members(); err != nil {
 		return Status{}, err
 	}
+	if status.Candidates, err = c.candidateSummaries(); err != nil {
+		return Status{}, err
+	}
 	status.FaultTolerance = tolerance(status.Members)
 	status.Next = next(status)
 	return status, nil

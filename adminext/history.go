@@ -51,6 +51,10 @@ func shown(t *state.Transaction) resource.Transaction {
 		}
 		one.Changes = append(one.Changes, r)
 	}
+	if one.Canary = canaryEventOf(t); one.Canary != nil && len(one.Changes) == 0 {
+		key := map[string]string{"namespace": t.Canary.Namespace, "name": t.Canary.Action}
+		one.Changes = append(one.Changes, resource.Revision{Kind: resource.CanaryKind, Key: key, Action: "changed"})
+	}
 	return one
 }
 
@@ -112,7 +116,7 @@ func (c *call) wantedHistory() (func(*state.Transaction) bool, error) {
 				return true
 			}
 		}
-		return key == resource.Key{}
+		return key == resource.Key{} || t.Canary.ID != "" && key == resource.Key{Namespace: t.Canary.Namespace}
 	}, nil
 }
 

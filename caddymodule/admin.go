@@ -139,6 +139,9 @@ func (a *App) Tail() *tail.Hub { return a.node.Gateway.Tail }
 // Candidate implements [adminext.App].
 func (a *App) Candidate() *candidate.Report { return a.node.Candidate() }
 
+// CandidateReport reports how a candidate does on all nodes; nil if this node does not have it.
+func (a *App) CandidateReport(id string) *candidate.Report { return a.node.CandidateReport(id) }
+
 // Snapshot implements [adminext.App].
 func (a *App) Snapshot(context.Context) error { return a.node.Store.Snapshot() }
 

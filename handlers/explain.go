@@ -24,7 +24,9 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 		return nil, err
 	}
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), request.Discard(), new(caddyhttp.Server))
+	canaries := app.Gateway().CanaryNotes(q.Namespace, r)
 	m, a := app.Gateway().Explain(q.Namespace, r)
+	a.Notes = append(a.Notes, canaries...)
 	if unserved(app.Policies().ctx, r) {
 		a.Notes = append(a.Notes, "no site with the directive dgate matches the host "+resource.CanonicalHost(r.Host)+", so this request would not reach the gateway; a site address such as http://:8080 matches all hosts")
 	}

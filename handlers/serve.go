@@ -30,13 +30,13 @@ type routing struct {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	out := &request.Writer{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, Headers: h.headers, Request: r}
-	route, r := h.match(r)
+	route := h.match(r)
 	if h.fallsThrough(route.Err) {
-		route.rollout.FallThrough()
+		route.rollout.FallThrough(h.fallsThrough)
 		return next.ServeHTTP(w, r)
 	}
 	route.state.State.Watched = h.app.Gateway().Tail.Watched()
-	defer func() { h.record(&route, r, out.FinalStatus(err), err) }()
+	defer func() { h.record(&route, r, out, err) }()
 	if err := h.run(&route, out, r); err != nil {
 		out.AddGlobalHeaders()
 		request.LogHandledError(h.logger, r, route.state, err)
@@ -46,9 +46,8 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	return nil
 }
 
-// match finds the route of a request, in a canary's table if the client belongs to one. It returns the request to
-// continue with.
-func (h *Gateway) match(r *http.Request) (routing, *http.Request) {
+// match finds the route of a request, in a canary's table if the client belongs to one.
+func (h *Gateway) match(r *http.Request) routing {
 	route := routing{state: request.StateOf(r), host: r.Host, began: time.Now()}
 	gw := h.app.Gateway()
 	if gw.Table() == nil {
@@ -56,21 +55,18 @@ func (h *Gateway) match(r *http.Request) (routing, *http.Request) {
 		defer cancel()
 		if err := h.app.Wait(ctx); err != nil {
 			route.Err = &gateway.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second, Err: err}
-			return route, r
+			return route
 		}
 	}
 	request.Normalize(r)
 	table := gw.Table()
 	route.state.Outdated = table.Outdated()
 	route.Match, route.Err = gw.MatchIn(table, h.Namespace, r)
-	if candidate := table.Trial(); candidate.Runs() {
-		env := rollout.Env{Gateway: gw, Chains: h.app.Policies().chains, Queue: &h.app.Policies().queue}
+	if candidate := gw.TrialFor(table, h.Namespace, r); candidate != nil {
+		env := rollout.Env{Gateway: gw, Table: table, Chains: h.app.Policies().chains, Queue: &h.app.Policies().queue}
 		route.MatchResult, route.rollout = rollout.Begin(env, candidate, h.Namespace, r, route.state, route.MatchResult)
-		if route.rollout.Serves() {
-			r = r.WithContext(candidate.On(r.Context()))
-		}
 	}
-	return route, r
+	return route
 }
 
 // fallsThrough reports whether a request with this match error goes to the next handler.
@@ -102,15 +98,17 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 }
 
 // record reports a finished request to the metrics, the candidate and tail.
-func (h *Gateway) record(route *routing, r *http.Request, status int, err error) {
-	gw := h.app.Gateway()
+func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, err error) {
+	gw, status := h.app.Gateway(), out.FinalStatus(err)
 	if route.Err != nil {
 		gw.CountUnmatched(status, time.Since(route.began))
 	} else {
 		route.Match.Count(status, time.Since(route.began))
 		route.Match.CountPolicy(route.state.Policy, status)
 	}
-	route.rollout.End(status, route.state)
+	if route.rollout != nil {
+		route.rollout.End(status, out.Truncated(), route.state)
+	}
 	if route.state.State.Watched {
 		gw.Tail.Add(route.state.TailEvent(r, route.host, status, err, route.began))
 	}

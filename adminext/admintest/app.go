@@ -178,18 +178,15 @@ func (a *App) TestModule(_ context.Context, test adminext.ModuleTest) (*adminext
 }
 
 // Candidate implements [adminext.App]: it counts nothing.
-func (a *App) Candidate() (r *candidate.Report) {
-	err := a.Store.DB().View(func(reader *state.Reader) error {
-		c, _, err := change.Candidate(reader)
-		if c != nil {
-			r = &candidate.Report{ID: c.ID, Mode: c.Mode, State: candidate.Running, Reason: c.Aborted, Author: c.Author, Share: c.Share, Changes: c.Changes}
-		}
-		return err
-	})
+func (a *App) Candidate() *candidate.Report {
+	all, err := change.StoredCandidates(a.Store.DB())
 	if err != nil {
 		panic(err)
 	}
-	return r
+	if len(all) == 0 {
+		return nil
+	}
+	return candidate.NewReport(all[len(all)-1].Record, time.Now())
 }
 
 // Tail implements [adminext.App]: nothing happens.

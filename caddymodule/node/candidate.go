@@ -3,13 +3,13 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
 
 // candidateSubject is what nodes tell each other about a candidate: what each has counted.
@@ -18,107 +18,139 @@ const candidateSubject = "candidate"
 // countsPause is how often they do so.
 const countsPause = time.Second
 
-// abortedEvent is emitted on the node that has ended a canary because of its errors.
-const abortedEvent = "dgate.candidate_aborted"
-
 // trialCounts are what one node has counted.
 type trialCounts struct {
 	Candidate string           `json:"candidate"` // its ID
 	Final     bool             `json:"final"`     // nothing more will come
 	Counts    candidate.Counts `json:"counts"`
+
+	heard time.Time
 }
 
-// trialNews has what the other nodes have told last, by their ids.
+// trialNews has what the other nodes have told last.
 type trialNews struct {
 	mu   sync.Mutex
-	last map[string]trialCounts
+	last map[newsKey]trialCounts
 }
+
+type newsKey struct{ node, candidate string }
 
 // hear takes in what another node tells.
 func (n *trialNews) hear(from string, message []byte) error {
-	var c trialCounts
+	c := trialCounts{heard: time.Now()}
 	if err := json.Unmarshal(message, &c); err != nil {
 		return err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.last == nil {
-		n.last = map[string]trialCounts{}
+		n.last = map[newsKey]trialCounts{}
 	}
-	n.last[from] = c
+	n.last[newsKey{from, c.Candidate}] = c
 	return nil
 }
 
-// Candidate reports how the candidate does on all nodes; nil if there is none.
+// prune forgets the counts of candidates that are gone. Recent ones may be of a candidate that the table lacks so far.
+func (n *trialNews) prune(table *gateway.Table) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.last, func(key newsKey, c trialCounts) bool {
+		return table.Trial(key.candidate) == nil && time.Since(c.heard) > time.Minute
+	})
+}
+
+// Candidate reports how the newest candidate does on all nodes; nil if there is none.
 func (n *Node) Candidate() *candidate.Report {
-	t := n.Gateway.Table().Trial()
-	if t == nil {
+	all := n.Gateway.Table().Trials()
+	if len(all) == 0 {
 		return nil
 	}
-	rec := t.Record
-	r := &candidate.Report{
-		ID: rec.ID, Mode: rec.Mode, State: candidate.Running, Reason: rec.Aborted, Author: rec.Author, Began: rec.Began,
-		Share: rec.Share, MaxErrors: rec.MaxErrors, Changes: rec.Changes, Nodes: []string{n.Store.ID()}, Missing: []string{},
+	return n.report(all[len(all)-1])
+}
+
+// CandidateReport reports how a candidate does on all nodes; nil if this node does not have it.
+func (n *Node) CandidateReport(id string) *candidate.Report {
+	if t := n.Gateway.Table().Trial(id); t != nil {
+		return n.report(t)
 	}
-	if !rec.Ends.IsZero() {
-		r.Ends = &rec.Ends
-	}
-	over := rec.Over(time.Now())
-	switch {
-	case rec.Aborted != "":
-		r.State = candidate.Aborted
-	case t.Problem != nil:
+	return nil
+}
+
+func (n *Node) report(t *gateway.Trial) *candidate.Report {
+	rec, now := t.Record, time.Now()
+	r, over := candidate.NewReport(rec, now), rec.Over(now)
+	if rec.Aborted == "" && t.Problem != nil {
 		r.State, r.Reason = candidate.Broken, t.Problem.Error()
-	case over:
-		r.State = candidate.Over
 	}
-	all := []candidate.Counts{t.Tally.Counts()}
-	if over && !t.Tally.Idle() {
+	if r.Nodes = append(r.Nodes, n.Store.ID()); over && !t.Tally.Idle() {
 		r.Missing = append(r.Missing, n.Store.ID())
 	}
+	all := []candidate.Counts{t.Tally.Counts()}
 	n.trials.mu.Lock()
 	defer n.trials.mu.Unlock()
 	for _, other := range n.Store.Others() {
-		told := n.trials.last[other]
-		if told.Candidate != rec.ID || over && !told.Final {
+		told, ok := n.trials.last[newsKey{other, rec.ID}]
+		if !ok || over && !told.Final {
 			r.Missing = append(r.Missing, other)
 		}
-		if told.Candidate == rec.ID {
+		if ok {
 			r.Nodes, all = append(r.Nodes, other), append(all, told.Counts)
 		}
 	}
 	slices.Sort(r.Nodes)
 	r.Counts = candidate.Sum(all...)
+	r.Conclude(rec, now)
 	return r
 }
 
-// followCandidates tells the others what this node counts as long as there is a candidate, and ends a canary that
-// fails too often.
+// followCandidates follows each candidate on a goroutine of its own, so that none waits for another's writes.
 func (n *Node) followCandidates(ctx context.Context) {
-	changes := n.Store.DB().Subscribe(0)
-	told := "" // the candidate that nothing more is to be told of
-	for ctx.Err() == nil {
-		t := n.Gateway.Table().Trial()
-		if t == nil || t.Record.ID == told {
-			n.Gateway.EndRehearsal()
-			if _, _, err := changes.Next(ctx); err != nil {
-				return
+	var following sync.WaitGroup
+	defer following.Wait()
+	changes, known := n.Store.DB().Subscribe(0), map[string]bool{}
+	for {
+		table := n.Gateway.Table()
+		maps.DeleteFunc(known, func(id string, _ bool) bool { return table.Trial(id) == nil })
+		n.trials.prune(table)
+		for _, t := range table.Trials() {
+			if !known[t.Record.ID] {
+				known[t.Record.ID] = true
+				following.Go(func() { n.followCandidate(ctx, t) })
 			}
-			_ = n.Gateway.Live(ctx, n.Store.DB().Changelog().LatestIndex) // what cannot be compiled is told elsewhere
-			continue
 		}
-		message := trialCounts{t.Record.ID, t.Record.Over(time.Now()) && t.Tally.Idle(), t.Tally.Counts()}
+		if _, _, err := changes.Next(ctx); err != nil {
+			return
+		}
+		_ = n.Gateway.Live(ctx, n.Store.DB().Changelog().LatestIndex) // what cannot be compiled is told elsewhere
+	}
+}
+
+// followCandidate tells the others what this node counts, and steers a canary, until the candidate has ended.
+func (n *Node) followCandidate(ctx context.Context, t *gateway.Trial) {
+	id := t.Record.ID
+	defer n.Gateway.EndRehearsal(id)
+	var pilot *canaryPilot
+	if t.Record.Mode == candidate.Canary && t.Record.Aborted == "" {
+		pilot = &canaryPilot{node: n}
+	}
+	for last := t.Record; ctx.Err() == nil; t = n.Gateway.Table().Trial(id) {
+		if pilot != nil && (t == nil || t.Record.Aborted != "") {
+			pilot.ended(last, t)
+			pilot = nil
+		}
+		if t == nil {
+			return
+		}
+		last = t.Record
+		message := trialCounts{Candidate: id, Final: t.Record.Over(time.Now()) && t.Tally.Idle(), Counts: t.Tally.Counts()}
 		if message.Final {
-			n.Gateway.EndRehearsal()
+			n.Gateway.EndRehearsal(id)
 		}
 		if n.tellAll(ctx, message) && message.Final {
-			told = t.Record.ID
-			continue
+			return
 		}
-		if report := n.Candidate(); report != nil && report.State == candidate.Running {
-			if reason := t.Record.TooManyErrors(report.Counts); reason != "" {
-				n.abortCandidate(ctx, t.Record, reason)
-			}
+		if pilot != nil {
+			pilot.steer(ctx, t)
 		}
 		select {
 		case <-time.After(countsPause):
@@ -143,19 +175,4 @@ func (n *Node) tellAll(ctx context.Context, c trialCounts) bool {
 	}
 	wg.Wait()
 	return !slices.ContainsFunc(errs, func(err error) bool { return err != nil })
-}
-
-// abortCandidate ends a canary for all nodes. Of several that want to, one does it, and tells.
-func (n *Node) abortCandidate(ctx context.Context, c *candidate.Record, reason string) {
-	first, err := n.Writer().AbortCandidate(ctx, c.ID, reason)
-	if err != nil {
-		n.logger().Error("the canary's error rate is too high, but aborting it failed", zap.String("reason", reason), zap.Error(err))
-	}
-	if !first {
-		return
-	}
-	n.logger().Warn("the canary was aborted: its error rate is too high", zap.String("reason", reason), zap.String("author", c.Author))
-	if config := n.config(); config != nil {
-		config.events.Emit(config.ctx, abortedEvent, map[string]any{"id": c.ID, "author": c.Author, "reason": reason})
-	}
 }

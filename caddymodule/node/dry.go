@@ -29,11 +29,11 @@ func (n *Node) dryGateway(cache *storage.Cache) *gateway.Gateway {
 	client.Services = func(_ context.Context, _, name string) (*url.URL, http.RoundTripper, error) {
 		return &url.URL{Scheme: "http", Host: name}, nobody{}, nil
 	}
-	deps := host.Deps{Fetch: client, Documents: data, Secrets: n.Data, Cache: storage.Over(cache)}
+	deps := host.Deps{Fetch: client, Documents: data, Secrets: n.Data, Cache: cache.Replayed()}
 	return gateway.New(js.Options{Modules: host.Modules(deps), Globals: host.Globals(deps), Env: n.env}, gateway.Options{Logger: zap.NewNop()})
 }
 
-// dryStore answers as if changes were made.
+// dryStore answers as if changes were made. It gets only those outside of a replay, which keeps its own.
 type dryStore struct{ change.Store }
 
 // Propose implements [change.Store].

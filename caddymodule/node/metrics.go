@@ -19,6 +19,7 @@ type metrics struct {
 	registry *prometheus.Registry // with these and no others
 	descs    descs                // of what follows, and of store
 	store    storeMetrics
+	canaries canaryMetrics
 	failures *prometheus.CounterVec // of scripts
 
 	requests, request          *prometheus.Desc
@@ -76,7 +77,7 @@ func newMetrics(n *Node) *metrics {
 	m.built = d.add("table_last_build_successful", "1 if routing reflects all stored resources, 0 if some failed to compile and their previous version is in use.")
 	m.limits = d.add("rate_limit_counters", "Number of rate limit counters in memory.", "pool")
 	m.evictions = d.add("rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool")
-	m.store = newStoreMetrics(d)
+	m.store, m.canaries = newStoreMetrics(d), newCanaryMetrics(d)
 	m.registry.MustRegister(m)
 	return m
 }
@@ -96,6 +97,7 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	}
 	m.failures.Describe(out)
 	m.store.describe(out)
+	m.canaries.ended.Describe(out)
 	m.node.Certs.Describe(out)
 }
 
@@ -151,6 +153,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		out <- gauge(m.built, truth(problem == nil))
 		m.node.Certs.Collect(out)
 		m.store.collect(out, m.node.Store)
+		m.canaries.collect(out, g.Table())
 	}
 }
 

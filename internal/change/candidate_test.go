@@ -59,14 +59,14 @@ func TestPromote(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			changes, results, err := w.Promote(t.Context())
+			changes, results, err := w.Promote(t.Context(), rec.ID)
 			if tt.want != "" {
 				if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), tt.want) || isStored(t, store, secret("").Key()) {
 					t.Errorf("error %v, want %s", err, tt.want)
 				}
 				return
 			}
-			if err != nil || len(changes) != 3 || len(results.Each) != 3 || isStored(t, store, change.CandidateKey()) {
+			if err != nil || len(changes) != 3 || len(results.Each) != 3 || isStored(t, store, change.CandidateKey("")) {
 				t.Fatalf("%v, results %+v", err, results)
 			}
 			s := results.Each[2].Object.(*resource.Secret)
@@ -80,8 +80,12 @@ func TestPromote(t *testing.T) {
 // TestOneCandidate: there is one at a time, and whoever wants another is told whose it is.
 func TestOneCandidate(t *testing.T) {
 	w := change.Writer{Store: changetest.New(t)}
-	try := func(rec candidate.Record, name string) error {
-		_, err := w.Try(t.Context(), &rec, aService(name, "http://a"))
+	var rec candidate.Record // the last one that has started
+	try := func(next candidate.Record, name string) error {
+		_, err := w.Try(t.Context(), &next, aService(name, "http://a"))
+		if err == nil {
+			rec = next
+		}
 		return err
 	}
 	if err := try(candidate.Record{Author: "token/ada"}, "a"); err != nil {
@@ -90,10 +94,10 @@ func TestOneCandidate(t *testing.T) {
 	if err := try(candidate.Record{}, "b"); resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), "token/ada") {
 		t.Errorf("error %v", err)
 	}
-	if _, err := w.EndCandidate(t.Context()); err != nil {
+	if _, err := w.EndCandidate(t.Context(), rec.ID); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.EndCandidate(t.Context()); resource.CodeOf(err) != resource.NotFound {
+	if _, err := w.EndCandidate(t.Context(), rec.ID); resource.CodeOf(err) != resource.NotFound {
 		t.Errorf("error %v", err)
 	}
 	if err := try(candidate.Record{Ends: time.Now()}, "b"); err != nil {
@@ -102,16 +106,12 @@ func TestOneCandidate(t *testing.T) {
 	if err := try(candidate.Record{Mode: candidate.Canary}, "c"); err != nil {
 		t.Errorf("the one that is over stands in the way: %v", err)
 	}
-	var rec *candidate.Record
-	if err := w.Store.DB().View(func(r *state.Reader) (err error) { rec, _, err = change.Candidate(r); return err }); err != nil {
-		t.Fatal(err)
-	}
 	for _, want := range []bool{true, false} {
-		if first, err := w.AbortCandidate(t.Context(), rec.ID, "it fails"); first != want || err != nil {
+		if first, err := w.AbortCandidate(t.Context(), rec.ID, "it fails", false); first != want || err != nil {
 			t.Errorf("aborted: %t, %v", first, err)
 		}
 	}
-	if _, _, err := w.Promote(t.Context()); resource.CodeOf(err) != resource.Conflict {
+	if _, _, err := w.Promote(t.Context(), rec.ID); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("one that was aborted is promoted: %v", err)
 	}
 }

@@ -18,7 +18,8 @@ func TestGuarded(t *testing.T) {
 	if _, err := w.Apply(t.Context(), aService("a", "http://a")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Try(t.Context(), &candidate.Record{Mode: candidate.Canary}, aService("a", "http://b")); err != nil {
+	rec := &candidate.Record{Mode: candidate.Canary}
+	if _, err := w.Try(t.Context(), rec, aService("a", "http://b")); err != nil {
 		t.Fatal(err)
 	}
 	errForbidden := errors.New("forbidden")
@@ -50,7 +51,7 @@ func TestGuarded(t *testing.T) {
 			_, err := w.Try(ctx, new(candidate.Record), aService("a", "http://b"))
 			return err
 		},
-		"promote": func(ctx context.Context) error { _, _, err := w.Promote(ctx); return err },
+		"promote": func(ctx context.Context) error { _, _, err := w.Promote(ctx, rec.ID); return err },
 	} {
 		if err := do(ctx); !errors.Is(err, errForbidden) {
 			t.Errorf("%s: %v", name, err)

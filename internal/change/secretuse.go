@@ -21,8 +21,15 @@ func checkUnused(db *state.DB, secret resource.Key) error {
 		return err
 	}
 	users, err := storedUsers(db, map[resource.Key]resource.Object{secret: nil})
-	if err != nil || len(users) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(users) == 0 {
+		user, err := canaryUsing(db, secret)
+		if user == nil {
+			return err
+		}
+		return resource.Errorf(resource.InUse, "cannot delete secret: %s: %s %s of the running canary needs it", secret.Name, user.Key().Kind, user.Key().Name)
 	}
 	user, what := users[0].Key(), "a policy"
 	for _, use := range resource.SecretUses(users[0]) {

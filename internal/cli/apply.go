@@ -62,8 +62,10 @@ applied in several batches.
 
 --rehearse and --canary test the changes on live traffic first; see candidate.
 
-Exits with 0 if everything was applied or there was nothing to do, 1 on failure,
-and 2 if a rehearsal found requests that would get a different response.` + filesHelp,
+Exits with 0 if everything was applied or there was nothing to do, and 1 on
+failure. A rehearsal exits with 0 for the verdict unchanged, 2 for changed, and 4
+for inconclusive. --wait exits with 0 if the canary is promoted, and 2 if it is
+aborted.` + filesHelp,
 		Example: "  " + s.program.Name + " apply -f gateway.yaml\n  " + s.program.Name + " apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return in.withPlan(s, cmd, args, func(client *adminclient.Client, p *plan) error {

@@ -1,15 +1,11 @@
 package cli
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
-	"os/signal"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -19,158 +15,73 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
-
-// trial is how apply is to try changes instead of making them.
-type trial struct {
-	rehearse          time.Duration
-	canary, maxErrors string
-}
-
-func (t *trial) register(cmd *cobra.Command) {
-	cmd.Flags().DurationVar(&t.rehearse, "rehearse", 0, "apply nothing; report which live requests would get a different response over this `duration`")
-	cmd.Flags().StringVar(&t.canary, "canary", "", "apply the changes to this `share` of clients, such as 5%, until promoted or aborted")
-	cmd.Flags().StringVar(&t.maxErrors, "max-errors", "", "`percentage` by which the canary's error rate may exceed the baseline (default 1%)")
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		ways := slices.DeleteFunc([]string{"rehearse", "canary", "dry-run"}, func(name string) bool { return !cmd.Flags().Changed(name) })
-		if len(ways) > 1 {
-			return fmt.Errorf("--%s: choose one of them", strings.Join(ways, " and --"))
-		}
-		return nil
-	}
-}
-
-// wanted tells whether there is to be a trial.
-func (t *trial) wanted() bool { return t.rehearse != 0 || t.canary != "" }
-
-// run tries the changes of a plan.
-func (t *trial) run(s *session, cmd *cobra.Command, client *adminclient.Client, p *plan) error {
-	if len(p.parts) > 1 {
-		return errors.New("too many resources for one candidate: specify fewer files")
-	}
-	query := url.Values{}
-	if t.canary != "" {
-		query.Set("canary", t.canary)
-		if t.maxErrors != "" {
-			query.Set("maxErrors", t.maxErrors)
-		}
-	} else {
-		query.Set("rehearse", t.rehearse.String())
-	}
-	report, err := client.Try(cmd.Context(), p.guarded(), query)
-	if code := resource.CodeOf(err); code == resource.BadRequest || code == resource.Conflict {
-		return err // it is about the candidate, and not about a resource
-	}
-	if err != nil {
-		return p.refused(err)
-	}
-	if t.canary != "" {
-		_, err := fmt.Fprintf(s.notes(cmd), "%s of the clients are served by these changes; see %s candidate status\n", percent(report.Share), s.program.Name)
-		return err
-	}
-	return s.rehearse(cmd, client, report)
-}
-
-// reportPause is how often the counter of a rehearsal moves.
-const reportPause = time.Second
-
-// finalGrace is how long the last nodes have to tell what they have seen.
-const finalGrace = 5 * time.Second
-
-// rehearse waits for the end of a rehearsal, and prints what it has found. An interrupt ends it.
-func (s *session) rehearse(cmd *cobra.Command, client *adminclient.Client, report *candidate.Report) error {
-	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt)
-	defer stop()
-	id := report.ID
-	for !s.finished(report) {
-		s.showCounter(report)
-		select {
-		case <-time.After(reportPause):
-		case <-ctx.Done():
-			latest, err := client.Abort(context.WithoutCancel(ctx))
-			if err != nil {
-				return fmt.Errorf("end the rehearsal: %w", err)
-			}
-			s.hideCounter()
-			return errors.Join(s.printReport(cmd, latest), exitError{exitFailure, "the rehearsal was ended early"})
-		}
-		latest, err := client.Candidate(ctx)
-		switch {
-		case ctx.Err() != nil:
-			continue
-		case err != nil:
-			return err
-		case latest.ID != id:
-			return errors.New("the rehearsal was replaced by another candidate")
-		}
-		report = latest
-	}
-	s.hideCounter()
-	if err := s.printReport(cmd, report); err != nil {
-		return err
-	}
-	switch {
-	case report.State != candidate.Over:
-		return errors.New("the rehearsal was ended: " + report.Reason)
-	case report.Changed > 0:
-		return exitError{code: exitDifferences}
-	}
-	return nil
-}
-
-// finished tells whether nothing more is to come. Nodes that do not answer are not waited for.
-func (s *session) finished(r *candidate.Report) bool {
-	return r.State != candidate.Running && (r.State != candidate.Over || len(r.Missing) == 0 || r.Ends != nil && time.Since(*r.Ends) > finalGrace)
-}
-
-// showCounter shows a live counter, if somebody looks.
-func (s *session) showCounter(r *candidate.Report) {
-	if isTerminal(s.stderr) && r.Ends != nil {
-		fmt.Fprintf(s.stderr, "\r\x1b[K%s left: %d requests, %d would change", max(0, time.Until(*r.Ends)).Round(time.Second), r.Requests, r.Changed)
-	}
-}
-
-func (s *session) hideCounter() {
-	if isTerminal(s.stderr) {
-		fmt.Fprint(s.stderr, "\r\x1b[K")
-	}
-}
 
 // candidateCommand is about changes that are tried.
 func (s *session) candidateCommand() *cobra.Command {
 	candidates := &cobra.Command{
 		Use: "candidate", Short: "Show, promote or abort a rehearsal or canary", GroupID: groupFiles, RunE: helpOrNoTopic,
 		Example: "  " + s.program.Name + " apply -f gateway.yaml --canary 5%\n  " + s.program.Name + " candidate promote",
-		Long:    "Show, promote or abort the candidate: the changes that apply --rehearse or apply --canary tests on live traffic.",
+		Long: `Show, promote or abort a candidate: the changes that apply --rehearse or apply
+--canary tests on live traffic. Each namespace can have one. If there are
+several, select one with -n; -n '*' selects the one that covers all namespaces.`,
 	}
 	status := s.nodeCommand("status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate")
 	status.Example = "  " + s.program.Name + " candidate status"
 	status.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.call(cmd, adminclient.Get(nil, "candidate"), decoded(func(r candidate.Report) error { return s.printReport(cmd, &r) }))
+		return s.call(cmd, s.candidateCall(http.MethodGet), decoded(func(r candidate.Report) error { return s.printReport(cmd, &r) }))
+	}
+	list := s.nodeCommand("list", "List the candidates of all namespaces", http.MethodGet, "candidates")
+	list.Example = "  " + s.program.Name + " candidate list"
+	list.RunE = func(cmd *cobra.Command, _ []string) error {
+		return s.call(cmd, adminclient.Get(nil, "candidates"), decoded(func(all []*candidate.Report) error { return s.printCandidates(cmd, all) }))
 	}
 	promote := s.nodeCommand("promote", "Apply the candidate to all clients", http.MethodPost, "candidate", "promote")
 	s.strictFlag(promote)
-	printAll := promote.RunE
-	promote.RunE = func(cmd *cobra.Command, args []string) error {
-		if s.forPrograms(cmd) {
-			return printAll(cmd, args)
-		}
-		return s.call(cmd, adminclient.Post(nil, "candidate", "promote"), decoded(func(made struct{ Index uint64 }) error {
+	promote.RunE = func(cmd *cobra.Command, _ []string) error {
+		show := decoded(func(made struct{ Index uint64 }) error {
 			_, err := fmt.Fprintf(s.stdout, "done, at index %d\n", made.Index)
 			return err
-		}))
+		})
+		if s.forPrograms(cmd) {
+			show = s.last(s.printData)
+		}
+		return s.call(cmd, s.candidateCall(http.MethodPost, "promote"), show)
 	}
 	abort := s.nodeCommand("abort", "Discard the candidate", http.MethodDelete, "candidate")
 	abort.Example = "  " + s.program.Name + " candidate abort"
 	abort.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.call(cmd, adminclient.Call{Method: http.MethodDelete, Path: []string{"candidate"}}, func(json.RawMessage) error {
+		return s.call(cmd, s.candidateCall(http.MethodDelete), func(json.RawMessage) error {
 			_, err := fmt.Fprintln(s.notes(cmd), "aborted: all clients are served as before")
 			return err
 		})
 	}
-	candidates.AddCommand(status, promote, abort, helpCommand(candidates))
+	candidates.AddCommand(status, list, promote, abort, helpCommand(candidates))
 	return candidates
+}
+
+// candidateCall is a request about the candidate that -n selects.
+func (s *session) candidateCall(method string, path ...string) adminclient.Call {
+	call := adminclient.Call{Method: method, Path: append([]string{"candidate"}, path...)}
+	if s.flags.namespace != "" {
+		call.Query = url.Values{"namespace": {s.flags.namespace}}
+	}
+	return call
+}
+
+func (s *session) printCandidates(cmd *cobra.Command, all []*candidate.Report) error {
+	if s.forPrograms(cmd) {
+		return s.printValue(all)
+	}
+	var text strings.Builder
+	for _, r := range all {
+		text.WriteString(oneLine(r.Summary()) + "\n")
+	}
+	if len(all) == 0 {
+		text.WriteString("no candidates\n")
+	}
+	_, err := fmt.Fprint(s.stdout, text.String())
+	return err
 }
 
 // printReport prints for people, or as -o asks for.
@@ -184,6 +95,9 @@ func (s *session) printReport(cmd *cobra.Command, r *candidate.Report) error {
 
 // reported is a report for people.
 func reported(r *candidate.Report) string {
+	if r.State == candidate.Promoted {
+		return fmt.Sprintf("canary promoted, at index %d\n", r.Index)
+	}
 	text := r.Mode + " " + r.State
 	if r.Reason != "" {
 		text += ": " + oneLine(r.Reason)
@@ -191,35 +105,84 @@ func reported(r *candidate.Report) string {
 	if r.Author != "" {
 		text += ", by " + oneLine(r.Author)
 	}
-	text += "\n"
 	if r.Mode == candidate.Canary {
-		return text + fmt.Sprintf("%s of the clients; of %d requests, the changes touch %d\n", percent(r.Share), r.Requests, r.Touched) +
-			tabbed(func(w *tabwriter.Writer) {
-				fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
-				fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
-			}) + missing(r)
+		return text + "\n" + canaryLines(r) + missing(r)
 	}
+	return text + "\n" + rehearsalLines(r) + missing(r) + verdictLine(r)
+}
+
+func canaryLines(r *candidate.Report) string {
+	if r.Began.IsZero() && r.Share == 0 { // it is known only from the history
+		return ""
+	}
+	text := fmt.Sprintf("%s of the clients; of %d requests, the changes touch %d\n", candidate.Percent(r.Share), r.Requests, r.Touched) +
+		tabbed(func(w *tabwriter.Writer) {
+			fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
+			fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
+		})
+	if r.Rejected.Canary > 0 {
+		text += fmt.Sprintf("responses with status 4xx, which are no failures: %d with the changes, %d without\n", r.Rejected.Canary, r.Rejected.Live)
+	}
+	if r.Schedule == nil || r.State != candidate.Running {
+		return text
+	}
+	next := "promotion"
+	if share, more := r.Schedule.After(r.Share); more {
+		next = candidate.Percent(share)
+	}
+	if r.Waiting != "" {
+		return text + "next: " + next + "; " + oneLine(r.Waiting) + "\n"
+	}
+	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
+}
+
+// shownUntested is how many untested resources a report names.
+const shownUntested = 50
+
+func rehearsalLines(r *candidate.Report) string {
+	var text strings.Builder
 	switch {
 	case r.State == candidate.Over && r.Decided+r.Skipped == 0 && len(r.Undecided) == 0:
-		text += "no requests were received, so the changes are untested\n"
+		text.WriteString("no requests were received, so the changes are untested\n")
+	case r.Decided == 0 && r.Touched > 0:
+		text.WriteString("no request was decided\n")
 	case r.Changed == 0:
-		text += fmt.Sprintf("of %d requests none would change\n", r.Decided)
+		fmt.Fprintf(&text, "of %d requests none would change\n", r.Decided)
 	default:
-		text += fmt.Sprintf("of %d requests %d would change:\n", r.Decided, r.Changed)
+		fmt.Fprintf(&text, "of %d requests %d would change:\n", r.Decided, r.Changed)
 	}
 	for _, f := range r.Findings {
-		text += fmt.Sprintf("%7d  %s\n", f.Count, oneLine(f.Text))
+		fmt.Fprintf(&text, "%7d  %s\n", f.Count, oneLine(f.Text))
 		for _, e := range f.Examples {
-			text += "         " + oneLine(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")) + "\n"
+			fmt.Fprintf(&text, "         %s\n", oneLine(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
 		}
 	}
 	for _, why := range slices.Sorted(maps.Keys(r.Undecided)) {
-		text += fmt.Sprintf("%d more cannot be decided: %s\n", r.Undecided[why], oneLine(why))
+		fmt.Fprintf(&text, "%d more cannot be decided: %s\n", r.Undecided[why], oneLine(why))
 	}
 	if r.Skipped > 0 {
-		text += fmt.Sprintf("%d more were skipped because of load\n", r.Skipped)
+		fmt.Fprintf(&text, "%d more were skipped because of load\n", r.Skipped)
 	}
-	return text + missing(r)
+	for _, part := range r.Ignored {
+		fmt.Fprintf(&text, "not compared, because it varies between identical requests: %s\n", oneLine(part))
+	}
+	for _, c := range r.Untested[:min(len(r.Untested), shownUntested)] {
+		fmt.Fprintf(&text, "not exercised by any request: %s\n", nameOf(c.Kind, c.Key))
+	}
+	if more := len(r.Untested) - shownUntested; more > 0 {
+		fmt.Fprintf(&text, "not exercised by any request: %d more, which -o json lists\n", more)
+	}
+	return text.String()
+}
+
+func verdictLine(r *candidate.Report) string {
+	switch {
+	case r.Verdict == "":
+		return ""
+	case len(r.Doubts) > 0:
+		return "verdict: " + oneLine(r.Verdict+": "+strings.Join(r.Doubts, "; ")) + "\n"
+	}
+	return "verdict: " + oneLine(r.Verdict) + "\n"
 }
 
 // missing says which nodes are not in a report.
@@ -229,5 +192,3 @@ func missing(r *candidate.Report) string {
 	}
 	return "results are incomplete for these nodes: " + oneLine(strings.Join(r.Missing, ", ")) + "\n"
 }
-
-func percent(share float64) string { return fmt.Sprintf("%g%%", share*100) }

@@ -32,6 +32,10 @@ func TestCanaryCommands(t *testing.T) {
 		{"candidate status", result{1, "", "404 error from server: there is no candidate\n"}},
 		{"apply -f FILES/s.yaml --canary 0%", result{1, plan, "400 error from server: canary must be a share of the clients such as 5%, not \"0%\"\n"}},
 		{"apply -f FILES/s.yaml --canary 5% --rehearse 10s", result{1, "", "--rehearse and --canary: choose one of them\n"}},
+		{"apply -f FILES/s.yaml --step 5m", result{1, "", "--step needs --canary; nothing was applied\n"}},
+		{"apply -f FILES/s.yaml --canary=", result{1, "", "--canary needs a value such as 60s or 5%; nothing was applied\n"}},
+		{"apply -f FILES/s.yaml --canary 5%,50%", result{1, plan, "400 error from server: a canary with several shares needs step, the duration of each, such as 5m\n"}},
+		{"apply -f FILES/s.yaml --canary 50%,5% --step 1m", result{1, plan, "400 error from server: canary must list up to 100 shares in ascending order, such as 5%,25%,100%\n"}},
 		{"apply -f FILES/s.yaml --rehearse 1ms", result{1, plan, "400 error from server: rehearse must be from 1s to 24h, not \"1ms\"\n"}},
 		{"apply -f FILES/s.yaml --canary 5% --max-errors 2%", result{0, plan + "5% of the clients are served by these changes; see dgate-cli candidate status\n", ""}},
 		{"service list -o table", result{0, "NAME  NAMESPACE\n\n", ""}},
@@ -59,6 +63,8 @@ func TestRehearse(t *testing.T) {
 	}}
 	nothing := running
 	nothing.State = candidate.Over
+	same := nothing
+	same.Decided, same.Verdict, same.Untested = 9, candidate.Unchanged, []candidate.Change{{Kind: "route", Key: map[string]string{"namespace": "a", "name": "b"}}}
 	const report = `of 12400 requests 37 would change:
      37  200 → 401, route orders, response from the policy jwt
          GET shop.example/orders/7: the request has no token
@@ -72,7 +78,8 @@ func TestRehearse(t *testing.T) {
 		want        string
 	}{
 		"to its end":  {over, over, false, 2, "rehearsal over\n" + report},
-		"no requests": {nothing, nothing, false, 0, "rehearsal over\nno requests were received, so the changes are untested\n"},
+		"no requests": {nothing, nothing, false, 4, "rehearsal over\nno requests were received, so the changes are untested\n"},
+		"unchanged":   {same, same, false, 0, "rehearsal over\nof 9 requests none would change\nnot exercised by any request: route a/b\nverdict: unchanged\n"},
 		"interrupted": {running, running, true, 1, "rehearsal running\nof 0 requests none would change\n"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -84,8 +84,9 @@ func (s *session) printStatus(data json.RawMessage) error {
 		return s.print(nil, data)
 	}
 	var status struct {
-		Members []clusterMember `json:"members"`
-		Next    []string        `json:"next"`
+		Members    []clusterMember `json:"members"`
+		Candidates []string        `json:"candidates"`
+		Next       []string        `json:"next"`
 	}
 	members, err := membersOf(data)
 	if err == nil {
@@ -94,7 +95,7 @@ func (s *session) printStatus(data json.RawMessage) error {
 	if err != nil {
 		return fmt.Errorf("print response: %w", err)
 	}
-	own := slices.DeleteFunc(members, func(m member) bool { return m.name == "members" || m.name == "next" })
+	own := slices.DeleteFunc(members, func(m member) bool { return m.name == "members" || m.name == "candidates" || m.name == "next" })
 	if err := s.print(nil, objectOf(own)); err != nil {
 		return err
 	}
@@ -102,11 +103,17 @@ func (s *session) printStatus(data json.RawMessage) error {
 	if err := writeClusterMembers(s.stdout, status.Members); err != nil {
 		return err
 	}
-	for i, text := range status.Next {
-		if i == 0 {
-			fmt.Fprintln(s.stdout, "\nNext:")
-		}
+	s.printList("Candidates", status.Candidates)
+	s.printList("Next", status.Next)
+	return nil
+}
+
+// printList prints lines under a title, unless there are none.
+func (s *session) printList(title string, lines []string) {
+	if len(lines) > 0 {
+		fmt.Fprintf(s.stdout, "\n%s:\n", title)
+	}
+	for _, text := range lines {
 		fmt.Fprintln(s.stdout, "  -", oneLine(text))
 	}
-	return nil
 }

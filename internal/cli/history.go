@@ -110,6 +110,12 @@ func changesOf(t resource.Transaction) string {
 		return "restored a backup"
 	}
 	var text string
+	switch {
+	case t.Changes[0].Kind == resource.CanaryKind && t.Canary != nil:
+		return oneLine(t.Canary.String())
+	case t.Canary != nil:
+		text = "canary promoted: "
+	}
 	if t.Reverts != 0 {
 		text = fmt.Sprintf("reverted %d: ", t.Reverts)
 	}
@@ -162,6 +168,9 @@ func (s *session) printTransaction(t resource.Transaction) error {
 	switch {
 	case t.Reverts != 0:
 		fmt.Fprintf(s.stdout, "reverted %d\n", t.Reverts)
+	case t.Canary != nil:
+		fmt.Fprintln(s.stdout, oneLine(t.Canary.String()))
+		t.Changes = slices.DeleteFunc(t.Changes, func(c resource.Revision) bool { return c.Kind == resource.CanaryKind })
 	case len(t.Changes) == 0:
 		fmt.Fprintln(s.stdout, "restored a backup")
 	}

@@ -17,11 +17,13 @@ import (
 
 // Exit codes.
 const (
-	exitOK          = 0
-	exitFailure     = 1
-	exitDifferences = 2 // diff or a rehearsal found some
-	exitIncomplete  = 2 // import has left something out
-	exitNoTopic     = 3
+	exitOK           = 0
+	exitFailure      = 1
+	exitDifferences  = 2 // diff or a rehearsal found some
+	exitAborted      = 2 // the canary that apply has waited for
+	exitInconclusive = 4 // a rehearsal has found no differences, but there may be some
+	exitIncomplete   = 2 // import has left something out
+	exitNoTopic      = 3
 )
 
 // Program is a command line under some name. The zero value is dgate-cli.

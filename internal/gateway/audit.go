@@ -21,7 +21,9 @@ func (g *Gateway) Audit(selected func(namespace string) bool) *audit.Report {
 		hosts[n.res.Name] = []string{"*"}
 	}
 	report := &audit.Report{Namespaces: []audit.Namespace{}, Endpoints: []audit.Endpoint{}}
-	report.Candidate = t.Trial().Runs()
+	report.Candidate = slices.ContainsFunc(t.Trials(), func(c *Trial) bool {
+		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
+	})
 	for _, name := range slices.Sorted(maps.Keys(t.namespaces)) {
 		if n := t.namespaces[name]; selected(name) {
 			own := append([]string{}, hosts[name]...)

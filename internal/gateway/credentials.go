@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -56,7 +57,8 @@ func (c *Credentials) Transport(t *Target) TransportKey {
 type serviceAuth struct {
 	res        *resource.Service
 	credential resource.Credential
-	gateway    *Gateway // nil until the service is bound
+	gateway    *Gateway        // nil until the service is bound
+	overlay    *change.Overlay // of the candidate that the service belongs to, or nil
 	last       atomic.Pointer[Credentials]
 }
 
@@ -90,7 +92,11 @@ func (a *serviceAuth) current(ctx context.Context) (*Credentials, error) {
 	if last != nil && last.index == index {
 		return last, nil
 	}
-	c := &Credentials{index: index}
+	var view *change.View // not that of the request: the result is shared
+	if a.overlay != nil {
+		view = a.overlay.View(change.InCanary)
+	}
+	c, ctx := &Credentials{index: index}, view.With(ctx)
 	if err := errors.Join(a.readCredential(ctx, c), a.readCertificate(ctx, c, last)); err != nil {
 		return nil, err
 	}

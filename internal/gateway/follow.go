@@ -23,7 +23,7 @@ type Follower struct {
 
 // Load compiles what is stored. Changes are live from then on as long as Follow runs.
 func (g *Gateway) Load(db *state.DB) (*Follower, error) {
-	b := &builder{gateway: g, units: map[unitKey]*code{}}
+	b := &builder{gateway: g, db: db, units: map[unitKey]*code{}}
 	var index uint64
 	err := db.View(func(r *state.Reader) error {
 		index = r.Index()
@@ -83,12 +83,13 @@ func routed(kind string) bool {
 // builder compiles tables, one after the other, on the goroutine of Load, then of Follow.
 type builder struct {
 	gateway    *Gateway
+	db         *state.DB
 	namespaces map[string]*objects
 	dirty      map[string]bool // namespaces that differ from the table
 	domains    map[resource.Key]*domain
 	moved      bool // whether the domains differ from the table
 	units      map[unitKey]*code
-	tried      tried
+	tried      candidates
 	table      *Table
 }
 
@@ -114,7 +115,7 @@ func (b *builder) readAll(r *state.Reader) error {
 			}
 		}
 	}
-	return b.readCandidate(r)
+	return b.readCandidates(r)
 }
 
 // read reads what has changed.
@@ -140,7 +141,7 @@ func (b *builder) read(r *state.Reader, changes []state.Change) error {
 		}
 	}
 	if stale {
-		return b.readCandidate(r)
+		return b.readCandidates(r)
 	}
 	return nil
 }
@@ -210,7 +211,7 @@ func (b *builder) publish(index uint64) {
 	if before == nil {
 		before = new(Table)
 	}
-	next := &Table{Index: index, namespaces: before.namespaces, domains: before.domains, trial: before.trial, outdated: before.outdated}
+	next := &Table{Index: index, namespaces: before.namespaces, domains: before.domains, trials: before.trials, outdated: before.outdated}
 	again := len(b.dirty) > 0 || b.moved || b.tried.moved
 	var problem error
 	if b.moved {
@@ -242,7 +243,7 @@ func (b *builder) publish(index uint64) {
 		delete(b.dirty, name)
 	}
 	if again {
-		next.trial, b.tried.moved = b.trial(next), false
+		next.trials, b.tried.moved = b.trials(next), false
 	}
 	b.table = next
 	if again {

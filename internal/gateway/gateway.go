@@ -86,7 +86,7 @@ type Gateway struct {
 	retryBuffers atomic.Int64 // bytes of request bodies that are buffered for retryOn
 
 	rehearsing sync.Mutex
-	rehearser  *Rehearser // nil while there is no rehearsal
+	rehearsers map[string]*Rehearser // by the ID of their candidate
 
 	swapping  sync.Mutex // held while the table or the options change
 	pools     pools

@@ -1,7 +1,8 @@
 package gateway
 
 import (
-	"fmt"
+	"context"
+	"encoding/json"
 	"maps"
 	"net/http"
 	"slices"
@@ -27,21 +28,24 @@ type Rehearser struct {
 	after   []func()
 }
 
-// Rehearser is the one of the gateway. [Gateway.Dry] must be set.
-func (g *Gateway) Rehearser() *Rehearser {
+// Rehearser returns the one of a candidate. [Gateway.Dry] must be set.
+func (g *Gateway) Rehearser(id string) *Rehearser {
 	g.rehearsing.Lock()
 	defer g.rehearsing.Unlock()
-	if g.rehearser == nil {
-		g.rehearser = &Rehearser{live: g, own: g.Dry(), plans: map[*Plan]*Plan{}, units: map[unitKey]*code{}}
+	if g.rehearsers == nil {
+		g.rehearsers = map[string]*Rehearser{}
 	}
-	return g.rehearser
+	if g.rehearsers[id] == nil {
+		g.rehearsers[id] = &Rehearser{live: g, own: g.Dry(), plans: map[*Plan]*Plan{}, units: map[unitKey]*code{}}
+	}
+	return g.rehearsers[id]
 }
 
-// EndRehearsal lets go of what a rehearsal has needed.
-func (g *Gateway) EndRehearsal() {
+// EndRehearsal lets go of what the rehearsal of a candidate has needed.
+func (g *Gateway) EndRehearsal(id string) {
 	g.rehearsing.Lock()
-	r := g.rehearser
-	g.rehearser = nil
+	r := g.rehearsers[id]
+	delete(g.rehearsers, id)
 	g.rehearsing.Unlock()
 	if r == nil {
 		return
@@ -133,6 +137,15 @@ func (r *Rehearser) Serve(w http.ResponseWriter, req *http.Request, m Match, cli
 	return r.own.Serve(w, req, m, client, trace, fw)
 }
 
+// Settle waits for the ctx.waitUntil tasks of replays, and reports whether they have ended before ctx.
+func (r *Rehearser) Settle(ctx context.Context) bool { return r.own.tasks.wait(ctx) == 0 }
+
+// SameCode reports whether two matches run the same modules.
+func (m Match) SameCode(other Match) bool {
+	return m.Plan.code == other.Plan.code &&
+		slices.EqualFunc(m.Plan.chain.scripts(), other.Plan.chain.scripts(), func(a, b *Script) bool { return a.code == b.code })
+}
+
 // FromFirst has the exchange begin with the first of its upstreams, whoever's turn it is.
 func (x *Exchange) FromFirst() { x.turn = 0 }
 
@@ -145,16 +158,35 @@ func (x *Exchange) Upstreams() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// Settings are the fields of the service that can change a response without showing in the request, by name.
-func (x *Exchange) Settings() map[string]string {
-	res := x.plan.service.res
-	all := map[string]string{"proxy settings": string(res.Proxy), "discovery": res.Discovery}
-	if len(res.RetryOn) > 0 {
-		all["retryOn"] = fmt.Sprint(res.RetryOn)
+// Settings are the fields of the service that can change a response without showing in the request, by name. A field
+// that is added to services is among them unless it is excluded here.
+func (x *Exchange) Settings() (map[string]string, error) {
+	s := x.plan.service
+	var fields map[string]json.RawMessage
+	data, err := resource.Encode(s.res)
+	if err == nil {
+		err = json.Unmarshal(data, &fields)
 	}
-	if !x.targets[0].Transport.Scripted {
-		all["credential"], all["clientCertificate"] = string(res.Credential), res.ClientCertificate
+	all := map[string]string{}
+	for name, value := range fields {
+		all[name] = string(value)
 	}
-	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
-	return all
+	for _, name := range [...]string{"name", "namespace", "tags", "use", "hideDGateHeaders", "disableQueryParams", "urls", "proxy"} {
+		delete(all, name)
+	}
+	if proxy, ok := fields["proxy"]; ok {
+		all["proxy settings"] = string(proxy)
+	}
+	if x.targets[0].Transport.Scripted {
+		delete(all, "credential")
+		delete(all, "clientCertificate")
+		return all, err
+	}
+	if len(s.res.URLs) > 1 { // the request shows only the first
+		all["urls"] = string(fields["urls"])
+	}
+	if s.auth != nil && s.auth.overlay != nil && slices.ContainsFunc(credentialKeys(s.res), s.auth.overlay.Changes) {
+		all["secret"] = "changed"
+	}
+	return all, err
 }

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
@@ -41,6 +42,8 @@ func (g *Gateway) callable(ctx context.Context, namespace, name string) (*servic
 	if t == nil || g.options.Load().Scripted == nil {
 		return nil, errors.New("services are not available here")
 	}
+	view := change.ViewOf(ctx)
+	view.Use(resource.Key{Kind: "service", Namespace: namespace, Name: name})
 	n := t.namespaces[namespace]
 	if n == nil || n.services[name] == nil {
 		var others []string
@@ -48,6 +51,9 @@ func (g *Gateway) callable(ctx context.Context, namespace, name string) (*servic
 			others = slices.Sorted(maps.Keys(n.services))
 		}
 		return nil, fmt.Errorf("there is no service %q in the namespace %s%s", name, namespace, resource.Hint(name, "available:", others))
+	}
+	if view != nil {
+		view.Use(n.services[name].keys()...)
 	}
 	return n.services[name], nil
 }

@@ -3,7 +3,6 @@ package gateway
 import (
 	"fmt"
 	"iter"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -23,19 +22,21 @@ type Table struct {
 	namespaces map[string]*namespace
 	domains    *domains
 	outdated   *atomic.Bool
-	trial      *Trial // or nil
+	trials     *trials // nil without candidates, so that requests pay for a look at a pointer
 }
 
 // served are the namespaces that requests are served by. The table can be nil.
 func (t *Table) served() iter.Seq[*namespace] {
-	if t != nil && t.trial != nil && t.trial.Record.Mode != candidate.Canary {
-		return maps.Values(t.namespaces)
-	}
-	return t.compiled()
+	return t.with(func(c *candidate.Record) bool { return c.Mode == candidate.Canary })
 }
 
-// compiled are the namespaces of the table, and those of the candidate that differ from them. The table can be nil.
+// compiled are the namespaces of the table, and those of the candidates that differ from them. The table can be nil.
 func (t *Table) compiled() iter.Seq[*namespace] {
+	return t.with(func(*candidate.Record) bool { return true })
+}
+
+// with yields the namespaces of the table, and those of the selected candidates that differ from them.
+func (t *Table) with(selected func(*candidate.Record) bool) iter.Seq[*namespace] {
 	return func(yield func(*namespace) bool) {
 		if t == nil {
 			return
@@ -45,12 +46,14 @@ func (t *Table) compiled() iter.Seq[*namespace] {
 				return
 			}
 		}
-		if !t.trial.Runs() {
-			return
-		}
-		for name, n := range t.trial.table.namespaces {
-			if n != t.namespaces[name] && !yield(n) {
-				return
+		for _, trial := range t.Trials() {
+			if !trial.Runs() || !selected(trial.Record) {
+				continue
+			}
+			for name, n := range trial.table.namespaces {
+				if n != t.namespaces[name] && !yield(n) {
+					return
+				}
 			}
 		}
 	}

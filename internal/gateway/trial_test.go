@@ -20,19 +20,20 @@ func aRoute(name, path string) change.Change {
 // TestTrial: the table of a candidate has all that is live, as the same objects, but for what the candidate changes.
 func TestTrial(t *testing.T) {
 	g, w := following(t, 3)
-	if g.Table().Trial().Runs() {
+	if len(g.Table().Trials()) > 0 {
 		t.Fatal("there is a candidate")
 	}
-	if _, err := w.Try(t.Context(), &candidate.Record{Mode: candidate.Canary}, aRoute("r1", "/changed"), aRoute("new", "/new")); err != nil {
+	c := &candidate.Record{Mode: candidate.Canary}
+	if _, err := w.Try(t.Context(), c, aRoute("r1", "/changed"), aRoute("new", "/new")); err != nil {
 		t.Fatal(err)
 	}
 	plans := func(name string) (live, tried *Plan) {
 		t.Helper()
 		table := g.Table()
-		if !table.Trial().Runs() {
-			t.Fatalf("the candidate is not tried: %+v", table.Trial())
+		if !table.Trial(c.ID).Runs() {
+			t.Fatalf("the candidate is not tried: %+v", table.Trial(c.ID))
 		}
-		return table.namespaces["default"].plans[name], table.trial.table.namespaces["default"].plans[name]
+		return table.namespaces["default"].plans[name], table.Trial(c.ID).table.namespaces["default"].plans[name]
 	}
 	if _, err := w.Apply(t.Context(), aRoute("r2", "/later")); err != nil {
 		t.Fatal(err)
@@ -58,17 +59,17 @@ func TestTrial(t *testing.T) {
 	if logs.Len() != 1 {
 		t.Errorf("it is logged %d times: %v", logs.Len(), logs.All())
 	}
-	if trial := g.Table().Trial(); trial.Runs() || trial.Problem == nil || !strings.Contains(trial.Problem.Error(), "r1 has changed") {
+	if trial := g.Table().Trial(c.ID); trial.Runs() || trial.Problem == nil || !strings.Contains(trial.Problem.Error(), "r1 has changed") {
 		t.Errorf("it goes on although r1 is another one: %+v", trial)
 	}
 	restarted := newGateway()
-	if _, err := restarted.Load(w.Store.DB()); err != nil || restarted.Table().Trial().Problem == nil {
-		t.Errorf("after a restart: %+v, %v", restarted.Table().Trial(), err)
+	if _, err := restarted.Load(w.Store.DB()); err != nil || restarted.Table().Trial(c.ID).Problem == nil {
+		t.Errorf("after a restart: %+v, %v", restarted.Table().Trial(c.ID), err)
 	}
-	if _, err := w.EndCandidate(t.Context()); err != nil {
+	if _, err := w.EndCandidate(t.Context(), c.ID); err != nil {
 		t.Fatal(err)
 	}
-	if g.Table().Trial() != nil {
+	if g.Table().Trial(c.ID) != nil {
 		t.Error("it is still there")
 	}
 }
@@ -84,7 +85,7 @@ func TestTrialEnds(t *testing.T) {
 		g.live.mu.Lock()
 		changed := g.live.changed
 		g.live.mu.Unlock()
-		if trial := g.Table().Trial(); trial != nil && !trial.Runs() {
+		if trial := g.Table().Trial(c.ID); trial != nil && !trial.Runs() {
 			return
 		}
 		<-changed

@@ -121,6 +121,14 @@ func (vm *VM) Context() context.Context {
 	return vm.own
 }
 
+// ContextValue returns a value of the running call's context, or nil. It is cheaper than [VM.Context].
+func (vm *VM) ContextValue(key any) any {
+	if !vm.active {
+		return nil
+	}
+	return vm.ctx.Value(key)
+}
+
 // Progress restarts the time limit of a call that has sent a part of its response. The CPU limit restarts when the
 // script next yields, or at once if it already has, as the source of a stream does after each chunk.
 func (vm *VM) Progress(yielded bool) {

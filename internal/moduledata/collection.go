@@ -7,16 +7,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// readable reads the record of a collection that modules of the namespace reader may read. It is
+// readable reads the record of a collection that modules of the namespace caller may read. It is
 // decoded only for modules of other namespaces: schemas can be large.
-func readable(r *state.Reader, reader string, key resource.Key) (state.Record, error) {
-	rec, ok, err := lookup(r, key)
+func readable(r reader, caller string, key resource.Key) (state.Record, error) {
+	rec, ok, err := r.get(key)
 	switch {
 	case err != nil:
 		return rec, err
 	case !ok:
 		return rec, resource.Errorf(resource.NotFound, "collection not found: %s", key.Name)
-	case key.Namespace == reader:
+	case key.Namespace == caller:
 		return rec, nil
 	}
 	c, err := decode[*resource.Collection](rec)
@@ -31,10 +31,10 @@ func collectionKey(namespace, name string) resource.Key {
 }
 
 // Collection implements the host module's store.
-func (d *Data) Collection(ctx context.Context, reader, namespace, name string) (*resource.Collection, error) {
+func (d *Data) Collection(ctx context.Context, caller, namespace, name string) (*resource.Collection, error) {
 	var rec state.Record
-	err := d.view(ctx, func(r *state.Reader) (err error) {
-		rec, err = readable(r, reader, collectionKey(namespace, name))
+	err := d.view(ctx, func(r reader) (err error) {
+		rec, err = readable(r, caller, collectionKey(namespace, name))
 		return err
 	})
 	if err != nil {
@@ -45,6 +45,9 @@ func (d *Data) Collection(ctx context.Context, reader, namespace, name string) (
 
 // PutCollection implements the host module's store.
 func (d *Data) PutCollection(ctx context.Context, c *resource.Collection) (*resource.Collection, error) {
+	if err := checkNoReplay(ctx, c.Key()); err != nil {
+		return nil, err
+	}
 	w, err := d.writer(ctx)
 	if err != nil {
 		return nil, err
@@ -58,5 +61,8 @@ func (d *Data) PutCollection(ctx context.Context, c *resource.Collection) (*reso
 
 // DeleteCollection implements the host module's store.
 func (d *Data) DeleteCollection(ctx context.Context, namespace, name string) error {
+	if err := checkNoReplay(ctx, collectionKey(namespace, name)); err != nil {
+		return err
+	}
 	return d.remove(ctx, collectionKey(namespace, name), state.Condition{})
 }

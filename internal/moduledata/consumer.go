@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"sync"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -30,15 +31,12 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*Consumer,
 	if err != nil {
 		return nil, err
 	}
-	found, emptied, err := d.consumers.get(id)
+	found, err := d.consumers.find(db, id)
+	if view := change.ViewOf(ctx); view != nil && dependsOnCandidate(view, id, found) && view.Applies() {
+		found, err = readConsumer(db, view, id)
+	}
 	if err != nil {
 		return nil, err
-	}
-	if found == nil {
-		if found, err = readConsumer(db, id); err != nil {
-			return nil, err
-		}
-		d.consumers.keep(id, found, emptied)
 	}
 	if found.expiresAt.Passed(clock.Now()) {
 		return nil, resource.Errorf(resource.Unauthorized, "the key %s has expired", found.Key)
@@ -53,24 +51,52 @@ type keyID struct {
 	hash      [32]byte
 }
 
-// readConsumer reads a key and its consumer from the store.
-func readConsumer(db *state.DB, id keyID) (found *Consumer, err error) {
-	var keyRecord, consumerRecord state.Record
-	var ok bool
-	err = db.View(func(r *state.Reader) (err error) {
-		keyRecord, ok, err = r.Claimant("key", id.namespace, hex.EncodeToString(id.hash[:]))
+// dependsOnCandidate reports whether a candidate changes a key or its consumer. live is nil if the store lacks the key.
+func dependsOnCandidate(view *change.View, id keyID, live *Consumer) bool {
+	var keys []resource.Key
+	if key, ok := view.Key(id.namespace, hex.EncodeToString(id.hash[:])); ok {
+		keys = append(keys, key)
+	}
+	if live != nil {
+		keys = append(keys, resource.Key{Kind: "key", Namespace: id.namespace, Name: live.Key}, resource.Key{Kind: "consumer", Namespace: id.namespace, Name: live.Name})
+	}
+	return view.Use(keys...)
+}
+
+// readKey reads the key with a hash.
+func readKey(r *state.Reader, view *change.View, id keyID) (*resource.APIKey, error) {
+	hash := hex.EncodeToString(id.hash[:])
+	rec, ok, err := r.Claimant("key", id.namespace, hash)
+	if view != nil && err == nil {
+		if key, staged := view.Key(id.namespace, hash); staged {
+			rec, ok, err = view.Get(r, key)
+		} else if ok {
+			rec, ok, err = view.Get(r, rec.Key)
+		}
+	}
+	if !ok || err != nil {
+		return nil, err
+	}
+	key, err := decode[*resource.APIKey](rec)
+	if err != nil || key.Hash != hash { // the candidate gives the key another value
+		return nil, err
+	}
+	return key, nil
+}
+
+// readConsumer reads a key and its consumer. The view may be nil.
+func readConsumer(db *state.DB, view *change.View, id keyID) (found *Consumer, err error) {
+	var consumerRecord state.Record
+	err = db.View(func(r *state.Reader) error {
+		key, err := readKey(r, view, id)
+		ok := key != nil
+		if ok {
+			found = &Consumer{Key: key.Name, expiresAt: key.ExpiresAt}
+			consumerRecord, ok, err = view.Get(r, resource.MustKind("consumer").KeyOf(key.Namespace, key.Consumer))
+		}
 		if err == nil && !ok {
 			err = resource.Errorf(resource.Unauthorized, "the key is unknown in the namespace %s", id.namespace)
 		}
-		if err != nil {
-			return err
-		}
-		key, err := decode[*resource.APIKey](keyRecord)
-		if err != nil {
-			return err
-		}
-		found = &Consumer{Key: key.Name, expiresAt: key.ExpiresAt}
-		consumerRecord, _, err = r.Get(resource.MustKind("consumer").KeyOf(key.Namespace, key.Consumer))
 		return err
 	})
 	if err != nil {
@@ -124,6 +150,17 @@ func (c *consumers) open(ctx context.Context, d *Data) (*state.DB, error) {
 	return c.db, nil
 }
 
+// find returns the consumer of a stored key.
+func (c *consumers) find(db *state.DB, id keyID) (*Consumer, error) {
+	found, emptied, err := c.get(id)
+	if found == nil && err == nil {
+		if found, err = readConsumer(db, nil, id); err == nil {
+			c.keep(id, found, emptied)
+		}
+	}
+	return found, err
+}
+
 // get finds a consumer that is kept, or nil, and how often the others were forgotten before.
 func (c *consumers) get(id keyID) (*Consumer, int, error) {
 	c.mu.Lock()
@@ -142,8 +179,8 @@ func (c *consumers) get(id keyID) (*Consumer, int, error) {
 
 // touched tells whether there are keys or consumers among what has changed.
 func touched(changes []state.Change) bool {
-	for _, change := range changes {
-		for _, key := range change.Keys {
+	for _, c := range changes {
+		for _, key := range c.Keys {
 			if key.Kind == "key" || key.Kind == "consumer" {
 				return true
 			}

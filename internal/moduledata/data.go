@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/secret"
 	hoststate "github.com/dgate-io/caddy-dgate/internal/js/host/state"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -31,7 +32,7 @@ func New(writer func(context.Context) (*change.Writer, error), keys Opener) *Dat
 }
 
 // view reads the local state.
-func (d *Data) view(ctx context.Context, fn func(*state.Reader) error) error {
+func (d *Data) view(ctx context.Context, fn func(reader) error) error {
 	w, err := d.writer(ctx)
 	if err != nil {
 		return err
@@ -40,15 +41,7 @@ func (d *Data) view(ctx context.Context, fn func(*state.Reader) error) error {
 	if db == nil {
 		return resource.Errorf(resource.NoLeader, "the store is not open yet")
 	}
-	return db.View(fn)
-}
-
-// lookup reads a record. A key that cannot exist is not looked up.
-func lookup(r *state.Reader, key resource.Key) (state.Record, bool, error) {
-	if resource.MustKind(key.Kind).CheckKey(key) != nil {
-		return state.Record{}, false, nil
-	}
-	return r.Get(key)
+	return db.View(func(r *state.Reader) error { return fn(reader{r, db, change.ViewOf(ctx), rehearsal.Of(ctx)}) })
 }
 
 // decode reads the resource in a record.

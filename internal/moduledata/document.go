@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	hoststate "github.com/dgate-io/caddy-dgate/internal/js/host/state"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -14,13 +15,13 @@ func documentKey(k hoststate.Key) resource.Key {
 }
 
 // Document implements the host module's store.
-func (d *Data) Document(ctx context.Context, reader string, key hoststate.Key) (doc *resource.Document, ok bool, err error) {
+func (d *Data) Document(ctx context.Context, caller string, key hoststate.Key) (doc *resource.Document, ok bool, err error) {
 	var rec state.Record
-	err = d.view(ctx, func(r *state.Reader) (err error) {
-		if _, err := readable(r, reader, collectionKey(key.Namespace, key.Collection)); err != nil {
+	err = d.view(ctx, func(r reader) (err error) {
+		if _, err := readable(r, caller, collectionKey(key.Namespace, key.Collection)); err != nil {
 			return err
 		}
-		rec, ok, err = lookup(r, documentKey(key))
+		rec, ok, err = r.get(documentKey(key))
 		return err
 	})
 	if !ok || err != nil {
@@ -31,14 +32,14 @@ func (d *Data) Document(ctx context.Context, reader string, key hoststate.Key) (
 }
 
 // Documents implements the host module's store.
-func (d *Data) Documents(ctx context.Context, reader string, page hoststate.Page) ([]*resource.Document, error) {
+func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page) ([]*resource.Document, error) {
 	var recs []state.Record
-	err := d.view(ctx, func(r *state.Reader) error {
-		if _, err := readable(r, reader, collectionKey(page.Namespace, page.Collection)); err != nil {
+	err := d.view(ctx, func(r reader) error {
+		if _, err := readable(r, caller, collectionKey(page.Namespace, page.Collection)); err != nil {
 			return err
 		}
 		var size int64
-		for rec, err := range r.Page(ctx, "document", page.Namespace, resource.InThatCollection(page.Collection), page.Offset) {
+		for rec, err := range r.page(ctx, collectionKey(page.Namespace, page.Collection), page.Offset) {
 			if err != nil {
 				return err
 			}
@@ -70,7 +71,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 	if err != nil {
 		return nil, err
 	}
-	all := make([]change.Change, len(changes))
+	all, view := make([]change.Change, len(changes)), change.ViewOf(ctx)
 	about := make(map[resource.Key]bool, len(changes))
 	for i, c := range changes {
 		key := documentKey(c.Key)
@@ -78,12 +79,16 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 			return nil, resource.Errorf(resource.BadRequest, "two of the changes target %s", key)
 		}
 		about[key] = true
+		view.Use(key, collectionKey(c.Namespace, c.Collection))
 		all[i] = change.Change{Key: key, Increment: c.Increment, If: condition(c.If)}
 		if !c.Delete {
 			all[i].Object = &resource.Document{
 				ID: c.ID, Collection: c.Collection, Namespace: c.Namespace, Data: c.Data, ExpiresAt: resource.Time{Time: c.ExpiresAt},
 			}
 		}
+	}
+	if run := rehearsal.Of(ctx); run != nil {
+		return d.simulate(ctx, run, all)
 	}
 	results, err := w.Apply(ctx, all...)
 	if err != nil {
@@ -98,14 +103,14 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 
 // DeleteDocument implements the host module's store.
 func (d *Data) DeleteDocument(ctx context.Context, key hoststate.Key, cond *hoststate.Condition) error {
-	err := d.view(ctx, func(r *state.Reader) error {
+	err := d.view(ctx, func(r reader) error {
 		_, err := readable(r, key.Namespace, collectionKey(key.Namespace, key.Collection))
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	err = d.remove(ctx, documentKey(key), condition(cond))
+	_, err = d.ChangeDocuments(ctx, []hoststate.Change{{Key: key, Delete: true, If: cond}})
 	if cond == nil && resource.CodeOf(err) == resource.NotFound {
 		return nil // as it was to be
 	}

@@ -11,8 +11,8 @@ import (
 func (d *Data) Secret(ctx context.Context, namespace, name string) (value string, ok bool, err error) {
 	key := resource.MustKind("secret").KeyOf(namespace, name)
 	var rec state.Record
-	err = d.view(ctx, func(r *state.Reader) (err error) {
-		rec, ok, err = lookup(r, key)
+	err = d.view(ctx, func(r reader) (err error) {
+		rec, ok, err = r.get(key)
 		return err
 	})
 	if !ok || err != nil {

@@ -10,6 +10,8 @@ type Transaction struct {
 	Source string    `json:"source"`
 	// Reverts is the transaction that it undid.
 	Reverts uint64 `json:"reverts,omitempty"`
+	// Canary is what it did to a canary, if anything.
+	Canary *CanaryEvent `json:"canary,omitempty"`
 	// Changes are empty if it restored a backup. A list has only the first ones, and More is how many others there are.
 	Changes []Revision `json:"changes"`
 	More    int        `json:"more,omitempty"`
@@ -25,4 +27,27 @@ type Revision struct {
 	Fields []Difference `json:"fields,omitempty"`
 	// Unknown tells that the values are not kept any more.
 	Unknown bool `json:"unknown,omitempty"`
+}
+
+// CanaryEvent is the start, a new share or the end of a canary.
+type CanaryEvent struct {
+	ID string `json:"id"`
+	// Namespace is empty for a canary of all namespaces.
+	Namespace string `json:"namespace,omitempty"`
+	// Action is one of started, adjusted, promoted and aborted.
+	Action string `json:"action"`
+	// Detail is the share, or the reason for the end.
+	Detail string `json:"detail"`
+}
+
+// CanaryKind is the kind of the only revision of a transaction that has a [CanaryEvent] and changes no resource.
+// Without it, clients that do not know such events would take the transaction for a restore.
+const CanaryKind = "canary"
+
+// String describes the event.
+func (e *CanaryEvent) String() string {
+	if e.Namespace == "" {
+		return "canary " + e.Action + ": " + e.Detail
+	}
+	return "canary " + e.Action + " in " + e.Namespace + ": " + e.Detail
 }

@@ -153,6 +153,7 @@ type batch struct {
 	window  int // how many ids of commands are remembered
 	bounds  bounds
 	meta    meta
+	rewind  *rewindLog
 	changes []Change
 	hashes  []hashAt // of the state after each of them
 	renamed bool     // the command that is applied gives the cluster its id, or another one
@@ -166,7 +167,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 			panicked = fmt.Errorf("applying a change panicked: %v\n%s", r, debug.Stack())
 		}
 	}()
-	b := &batch{meta: db.current(), window: db.window, bounds: db.bounds}
+	b := &batch{meta: db.current(), window: db.window, bounds: db.bounds, rewind: &db.rewind}
 	var halted *HaltError
 	err := db.handle.bolt.Update(func(tx *bolt.Tx) error {
 		b.tx = tx
@@ -253,6 +254,7 @@ func (b *batch) command(index uint64, cmd *Command, outcome *Outcome) error {
 	if outcome.Err = p.err(len(cmd.changes)-len(p.results), len(p.results)); outcome.Err != nil {
 		return nil
 	}
+	b.rewind.note(index, p)
 	if err := p.apply(); err != nil {
 		return err
 	}

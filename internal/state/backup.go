@@ -45,7 +45,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 		}
 		s, err := decodeStored(value, false)
 		if err == nil {
-			level = max(level, levelOfData(key.Kind, s.data), levelOfExpiry(s.expires))
+			level = max(level, levelOfData(key, s.data), levelOfExpiry(s.expires))
 			_, err = s.record(key).Object()
 		}
 		return err

@@ -48,6 +48,7 @@ type DB struct {
 	feed    feed
 	hashes  hashes
 	waiters waiters
+	rewind  rewindLog
 }
 
 // handle is an open database file and how many use it. A restored state gets a new handle, and

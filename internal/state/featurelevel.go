@@ -51,11 +51,14 @@ const (
 )
 
 // levelOfData is the level that a resource needs, as it is stored.
-func levelOfData(kind string, data []byte) int {
-	if kind == Candidate {
+func levelOfData(key resource.Key, data []byte) int {
+	if key.Kind == Candidate && key.Namespace != "" { // an older node looks for one candidate only
+		return max(LevelRollouts, levelOfCandidate(data))
+	}
+	if key.Kind == Candidate {
 		return levelOfCandidate(data)
 	}
-	if k, ok := resource.ByName(kind); ok {
+	if k, ok := resource.ByName(key.Kind); ok {
 		return k.LevelOf(data)
 	}
 	return 1
@@ -70,6 +73,9 @@ func levelOfCandidate(data []byte) int {
 	cmd, err := Decode(record.Command)
 	if err != nil || record.Aborted != "" { // no node runs it
 		return LevelTrials
+	}
+	if record.Schedule != nil || record.Seed != "" {
+		return max(LevelRollouts, levelOf(cmd.changes))
 	}
 	return max(LevelTrials, levelOf(cmd.changes))
 }
@@ -86,7 +92,7 @@ func levelOfExpiry(expires int64) int {
 func levelOf(changes []change) int {
 	level := 1
 	for _, c := range changes {
-		level = max(level, c.typ.level(), levelOfData(c.key.Kind, c.data), levelOfExpiry(c.expires))
+		level = max(level, c.typ.level(), levelOfData(c.key, c.data), levelOfExpiry(c.expires))
 	}
 	return level
 }
@@ -100,6 +106,9 @@ func (c *Command) levelWith(changes []change) int {
 	if c.Origin != nil {
 		level = max(level, LevelTrials)
 	}
+	if c.Origin != nil && c.Origin.Canary.ID != "" {
+		level = max(level, LevelRollouts)
+	}
 	return level
 }
 
@@ -107,7 +116,7 @@ func (c *Command) levelWith(changes []change) int {
 func (c *Command) Level() int {
 	level := c.levelWith(nil) // Decode turns the changes into the fields below
 	for _, op := range c.Ops {
-		level = max(level, op.changeType().level(), levelOfData(op.Key.Kind, op.Data), levelOfExpiry(expiryOf(op.Expires)))
+		level = max(level, op.changeType().level(), levelOfData(op.Key, op.Data), levelOfExpiry(expiryOf(op.Expires)))
 	}
 	switch {
 	case c.Restore != nil:

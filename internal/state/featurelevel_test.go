@@ -47,7 +47,7 @@ func TestLevelFromRegistry(t *testing.T) {
 				t.Errorf("level %d, decoded %d, want %d", cmd.Level(), decoded.Level(), tt.want)
 			}
 			record, _ := json.Marshal(candidate.Record{Command: entry})
-			if got, want := levelOfData(Candidate, record), max(tt.want, LevelTrials); got != want {
+			if got, want := levelOfData(resource.Key{Kind: Candidate}, record), max(tt.want, LevelTrials); got != want {
 				t.Errorf("as a candidate: level %d, want %d", got, want)
 			}
 		})
@@ -72,7 +72,7 @@ func BenchmarkLevel(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				levelOfData("route", data)
+				levelOfData(resource.Key{Kind: "route"}, data)
 			}
 		})
 	}

@@ -35,7 +35,7 @@ type Transaction struct {
 	// Time is when it was made, UTC.
 	Time time.Time
 	Origin
-	// Changes are those of resources. There are none if it restored a backup.
+	// Changes are those of resources. There are none if it restored a backup, or only has a [CanaryEvent].
 	Changes []Revision
 	// Large tells that what was before is not kept: it was too much.
 	Large bool
@@ -93,7 +93,7 @@ func (b *batch) keep(cmd *Command, p *plan) error {
 		}
 		t.Changes = append(t.Changes, r)
 	}
-	if len(t.Changes) == 0 {
+	if len(t.Changes) == 0 && t.Canary.ID == "" {
 		return nil
 	}
 	if t.Large = uint64(size) > b.bounds.bytes/2; t.Large {

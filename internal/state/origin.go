@@ -13,6 +13,8 @@ type Origin struct {
 	Source string
 	// Reverts is the transaction that the change undoes, or 0.
 	Reverts uint64
+	// Canary is what the change does to a canary, if anything.
+	Canary CanaryEvent
 }
 
 type originKey struct{}
@@ -32,6 +34,9 @@ func OriginOf(ctx context.Context) Origin {
 // make. What the store has for itself is none of them; documents are only if they come from a person, as far as
 // [Origin.Source] tells, and not from a module or another program.
 func (o Origin) Keeps(ops []Op) bool {
+	if o.Canary.ID != "" {
+		return true
+	}
 	for _, op := range ops {
 		if op.Only || Internal(op.Key.Kind) {
 			continue
@@ -47,7 +52,11 @@ func (o Origin) Keeps(ops []Op) bool {
 const maxOrigin = 256
 
 func (o *Origin) encode() []byte {
-	return appendVarint(appendString(appendString(nil, 1, clipped(o.Author)), 2, clipped(o.Source)), 3, o.Reverts)
+	b := appendVarint(appendString(appendString(nil, 1, clipped(o.Author)), 2, clipped(o.Source)), 3, o.Reverts)
+	if o.Canary.ID != "" {
+		b = appendString(b, 8, o.Canary.encode())
+	}
+	return b
 }
 
 func clipped(name string) string { return strings.ToValidUTF8(name[:min(len(name), maxOrigin)], "") }
@@ -62,6 +71,8 @@ func decodeOrigin(msg []byte) (*Origin, error) {
 			o.Source, err = f.string()
 		case 3:
 			o.Reverts, err = f.varint()
+		case 8:
+			err = o.Canary.decode(f.data)
 		default:
 			return unknownField("the author of a change", f)
 		}

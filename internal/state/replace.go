@@ -194,7 +194,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	if err := r.meta.countHistory(l.tx); err != nil {
 		return err
 	}
-	b := &batch{tx: l.tx, meta: r.meta, window: r.window, bounds: r.bounds}
+	b := &batch{tx: l.tx, meta: r.meta, window: r.window, bounds: r.bounds, rewind: new(rewindLog)}
 	if r.cmd.Origin != nil {
 		if err := b.remembers(&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil); err != nil {
 			return err

@@ -43,7 +43,6 @@ func (n *node) report() (*candidate.Report, error) {
 // try has a canary begin, as soon as all members are known to understand it.
 func (c *cluster) try(query, body string) {
 	c.t.Helper()
-	c.converged() // a candidate is based on what its node has applied
 	c.must(await(harness.Patience, func() error {
 		_, err := c.nodes[1].want(http.MethodPut, "/candidate?"+query, body)
 		return err
@@ -147,4 +146,59 @@ func TestPromoteWithoutLeader(t *testing.T) {
 		}))
 	}
 	t.Logf("%d of %d were promoted", made, count)
+}
+
+// A node that has lost its leader stops a failing canary by itself, and stores the abort when it has one again.
+func TestCanaryWithoutLeader(t *testing.T) {
+	rounds(t, 1, 1)
+	c := startCluster(t, 3)
+	left := c.nodes[1]
+	_, err := left.want(http.MethodPost, "/api/v1/apply", answering(1, 200, "old"))
+	c.must(err)
+	c.try("canary=100&step=1s", answering(1, 500, "new"))
+	for _, n := range c.others(left) {
+		c.must(n.kill())
+	}
+	c.must(await(harness.Patience, func() error {
+		a, err := harness.Get(left.Site + "/r0")
+		if err == nil && a.Body != "old" {
+			err = fmt.Errorf("the node still responds with %s", a)
+		}
+		return err
+	}))
+	for _, n := range c.others(left) {
+		c.must(n.start())
+	}
+	c.must(await(harness.Patience, func() error {
+		return each(c.nodes, func(n *node) error {
+			a, err := n.want(http.MethodGet, "/history", "")
+			if err == nil && !strings.Contains(string(a.body), `"action":"aborted"`) {
+				err = fmt.Errorf("%s: the history has no abort: %s", n.name, a.body)
+			}
+			return err
+		})
+	}))
+}
+
+// A follower that lags takes its candidate from the current state, and any leader advances it.
+func TestCanaryStepsAfterFailover(t *testing.T) {
+	rounds(t, 1, 1)
+	c := startCluster(t, 3)
+	leader := c.leader()
+	follower := c.followers(leader)[0]
+	_, err := leader.want(http.MethodPost, "/api/v1/apply", answering(1, 200, "old"))
+	c.must(err)
+	_, err = follower.want(http.MethodPut, "/candidate?canary=50,100&step=1s", answering(1, 200, "new"))
+	c.must(err)
+	c.must(leader.kill())
+	c.must(await(harness.Patience, func() error {
+		if _, err := harness.Get(follower.Site + "/r0"); err != nil {
+			return err
+		}
+		a, err := follower.want(http.MethodGet, "/api/v1/route/default/r0", "")
+		if err == nil && !strings.Contains(string(a.body), "text-new") {
+			err = fmt.Errorf("the canary is not promoted: %s", a.body)
+		}
+		return err
+	}))
 }

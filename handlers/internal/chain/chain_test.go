@@ -238,7 +238,7 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 	}
 	unset := plainStep
 	unset.When = "int({header.X-Version}) > 1"
-	run := rehearsal.NewRun(ratelimit.New())
+	run := rehearsal.NewRun(ratelimit.New(), new(rehearsal.Start))
 	for _, tt := range []struct{ name, got, want string }{
 		{"before a cache", send(t.Context(), newSet(t), plainStep, cacheStep), "[200 200], policy 2, upstream 1"},
 		{"after a cache", send(t.Context(), newSet(t), cacheStep, plainStep), "[200 200], policy 2, upstream 2"},

@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -18,18 +17,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// MatchResult is the result of matching a request in the live table or the candidate's.
-type MatchResult struct {
-	Match gateway.Match
-	Err   error // set if no route matches
-}
-
 // comparison replays a finished request against the live table and the candidate's.
 type comparison struct {
 	replayer
 	recording  *recording
 	live, next MatchResult
-	status     int // the status that the client got
+	table      *gateway.Table // the live one
+	status     int            // the status that the client got
+	limited    bool           // whether a rate limit has rejected it
 	state      *rehearsalState
 }
 
@@ -37,78 +32,102 @@ type comparison struct {
 type rehearsalState struct {
 	policies   *chain.Set         // the chains of both tables
 	live, next *ratelimit.Limiter // the rate limit counters of each table
-
-	mu    sync.Mutex
-	noise map[gateway.Names]map[string]bool // the parts that vary between identical requests, by live route
 }
 
 func newRehearsalState(live *chain.Set) *rehearsalState {
-	return &rehearsalState{policies: live.ForRehearsal(), live: ratelimit.New(), next: ratelimit.New(), noise: map[gateway.Names]map[string]bool{}}
+	return &rehearsalState{policies: live.ForRehearsal(), live: ratelimit.New(), next: ratelimit.New()}
 }
 
 // compare replays the request against both tables and adds the result to the tally.
 func (c *comparison) compare() {
-	tally := c.candidate.Tally
-	liveRun, nextRun := rehearsal.NewRun(c.state.live), rehearsal.NewRun(c.state.next)
-	live := c.replayLive(liveRun)
-	noise := c.state.noiseOf(live.Names)
-	next := c.run(c.recording, c.next, nextRun, live, noise)
-	d, differs := difference(live, next, noise)
-	if differs && live.undecided == "" { // a second live replay reveals parts that vary by themselves
-		again := c.replayLive(liveRun.Again())
-		if again.status != live.status || again.upstream != live.upstream {
-			next.undecided = "identical requests get different responses"
-		} else if c.state.addNoise(live.Names, again.changes(live, nil)) {
-			noise = c.state.noiseOf(live.Names)
-			next = c.run(c.recording, c.next, nextRun.Again(), live, noise)
-			d, differs = difference(live, next, noise)
-		}
-	}
+	samples, next := c.replayAll()
+	live := samples[0]
 	if live.undecided != "" && next.undecided == "" && next.upstream == "" && next.status != c.status {
 		live = &outcome{Names: live.Names, status: c.status} // the candidate rejects a request that was served
-		d, differs = difference(live, next, noise)
+		samples = []*outcome{live}
 	}
-	switch undecided := cmp.Or(next.undecided, live.undecided); {
-	case undecided != "":
+	d, m := difference(samples, next)
+	undecided := cmp.Or(next.undecided, live.undecided)
+	if undecided == "" && !differs(d) {
+		undecided = c.doubt(live, next, m)
+	}
+	tally := c.candidate.Tally
+	if undecided != "" {
 		tally.Undecided(undecided)
-	case differs:
+		return
+	}
+	tally.Exercised(c.exercised(live, next))
+	if differs(d) {
 		detail := next.reason
 		if next.hookErr != nil {
 			detail = next.hookErr.Error()
 		}
 		tally.Differs(d, c.recording.example(detail))
-	default:
-		tally.Same()
+		return
 	}
+	for _, part := range m.ignored {
+		tally.Ignored("route " + live.Route + ": " + part)
+	}
+	tally.Same()
+}
+
+// replayAll returns one or more samples of the live table, and the candidate's outcome. A difference may be a random
+// value or a time, so it takes another sample; the last replay is always a sample, which covers a clock that ticks.
+func (c *comparison) replayAll() (samples []*outcome, next *outcome) {
+	liveRun, nextRun := rehearsal.NewRun(c.state.live, c.recording.start), rehearsal.NewRun(c.state.next, c.recording.start)
+	samples = []*outcome{c.replayLive(liveRun)}
+	live := samples[0]
+	next = c.run(c.recording, c.next, nextRun, samples)
+	for round := range 2 {
+		if d, _ := difference(samples, next); !differs(d) || live.undecided != "" || next.undecided != "" {
+			break
+		}
+		again := c.replayLive(liveRun.Again())
+		if again.status != live.status || again.upstream != live.upstream {
+			next.undecided = "identical requests get different responses"
+			break
+		}
+		samples = append(samples, again)
+		if round > 0 || !next.diverged || len(again.sent.compare([]parts{live.sent}).differing) == 0 {
+			break
+		}
+		next = c.run(c.recording, c.next, nextRun.Again(), samples) // it may have stopped at a part that varies
+	}
+	return samples, next
 }
 
 // replayLive replays the request against the live table. If no upstream response was recorded, as after a cache hit,
 // it uses the status that the client got.
 func (c *comparison) replayLive(run *rehearsal.Run) *outcome {
-	v := c.run(c.recording, c.live, run, nil, nil)
+	v := c.run(c.recording, c.live, run, nil)
 	if v.stopped {
 		v.status = c.status
 	}
 	return v
 }
 
-// changes returns the parts that differ from other. It compares the responses only if both are known.
-func (o *outcome) changes(other *outcome, noise map[string]bool) []string {
-	parts := differing(other.sent, o.sent, noise)
-	if !o.stopped && !other.stopped {
-		parts = append(parts, differing(other.response, o.response, noise)...)
+// exercised returns the positions of the changes that the request has used, or no longer uses.
+func (c *comparison) exercised(live, next *outcome) []int {
+	view := cmp.Or(next.view, c.candidate.Overlay.View(change.Baseline))
+	view.Use(c.candidate.Domains(c.table, c.recording.request.Host)...)
+	view.Use(c.next.Match.Resources(next.ran, next.upstream != "")...)
+	for _, key := range c.live.Match.Resources(live.ran, live.upstream != "") {
+		if key.Kind == "route" || c.candidate.Overlay.Deletes(key) {
+			view.Use(key)
+		}
 	}
-	return parts
+	return view.Used()
 }
 
-// difference reports whether and how the candidate would handle a request differently.
-func difference(live, next *outcome, noise map[string]bool) (d candidate.Difference, differs bool) {
+// difference describes how the candidate would handle a request differently.
+func difference(samples []*outcome, next *outcome) (d candidate.Difference, m mismatch) {
+	live := samples[0]
 	d = candidate.Difference{Namespace: cmp.Or(live.Namespace, next.Namespace), Route: live.Route, NewRoute: next.Route}
 	if !next.stopped {
 		d.Status, d.NewStatus = live.status, next.status
 	}
 	if hookErr, ok := errors.AsType[*js.Error](next.hookErr); ok && live.hookErr == nil {
-		d.Error = errorPosition(hookErr)
+		d.Error = cmp.Or(errorPosition(hookErr), "a module")
 	}
 	switch {
 	case next.upstream != "" && next.upstream != live.upstream:
@@ -118,10 +137,22 @@ func difference(live, next *outcome, noise map[string]bool) (d candidate.Differe
 		}
 	case d.Status != d.NewStatus:
 		d.Policy = next.policy
-	case live.upstream == next.upstream:
-		d.Parts = strings.Join(next.changes(live, noise), ", ")
+	case next.upstream != live.upstream:
+		d.Upstream, d.Policy = live.upstream, next.policy
+	default:
+		complete := live.stopped == next.stopped
+		all := make([]parts, len(samples))
+		for i, s := range samples {
+			all[i] = s.compared(complete)
+		}
+		m = next.compared(complete).compare(all)
+		d.Parts = strings.Join(m.differing, ", ")
 	}
-	return d, d.Route != d.NewRoute || d.Status != d.NewStatus || d.Upstream != d.NewUpstream || d.Parts != ""
+	return d, m
+}
+
+func differs(d candidate.Difference) bool {
+	return d.Route != d.NewRoute || d.Status != d.NewStatus || d.Upstream != d.NewUpstream || d.Parts != "" || d.Error != ""
 }
 
 // errorPosition returns the source position of a script error.
@@ -148,26 +179,4 @@ func queryNames(r *http.Request) (names []string) {
 	}
 	slices.Sort(names)
 	return names
-}
-
-func (s *rehearsalState) noiseOf(names gateway.Names) map[string]bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.noise[names]
-}
-
-// addNoise records parts that vary between identical requests, and reports whether any is new.
-func (s *rehearsalState) addNoise(names gateway.Names, parts []string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	before := s.noise[names]
-	noise := maps.Clone(before)
-	if noise == nil {
-		noise = map[string]bool{}
-	}
-	for _, name := range parts {
-		noise[name] = true
-	}
-	s.noise[names] = noise
-	return len(noise) > len(before)
 }

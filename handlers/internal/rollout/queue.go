@@ -14,11 +14,10 @@ const maxWaiting = 128
 
 // Queue replays finished requests in the background, so that clients never wait for a rehearsal.
 type Queue struct {
-	mu          sync.Mutex
-	waiting     []func()
-	workers     int
-	candidateID string // the candidate that state belongs to
-	state       *rehearsalState
+	mu      sync.Mutex
+	waiting []func()
+	workers int
+	states  map[string]*rehearsalState // by the ID of their candidate
 }
 
 func (q *Queue) full() bool {
@@ -70,24 +69,18 @@ func (q *Queue) work() {
 func (q *Queue) stateOf(id string, live *chain.Set, rehearser *gateway.Rehearser) *rehearsalState {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.candidateID != id {
-		q.reset()
-		q.candidateID, q.state = id, newRehearsalState(live)
+	if q.states == nil {
+		q.states = map[string]*rehearsalState{}
+	}
+	if q.states[id] == nil {
+		state := newRehearsalState(live)
+		q.states[id] = state
 		rehearser.After(func() {
 			q.mu.Lock()
 			defer q.mu.Unlock()
-			if q.candidateID == id {
-				q.reset()
-			}
+			delete(q.states, id)
+			state.policies.Close()
 		})
 	}
-	return q.state
-}
-
-// reset releases the state, if any. The caller holds mu.
-func (q *Queue) reset() {
-	if q.state != nil {
-		q.state.policies.Close()
-	}
-	q.candidateID, q.state = "", nil
+	return q.states[id]
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"time"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
@@ -21,6 +22,7 @@ const maxRecordedBody = 256 << 10
 
 // recording holds a request as it arrived, and the upstream's response.
 type recording struct {
+	start       *rehearsal.Start
 	request     *http.Request
 	vars        map[string]any
 	requestBody *request.BodyRecorder
@@ -32,12 +34,12 @@ type recording struct {
 }
 
 // newRecording starts recording. It must be called before any step changes the request.
-func newRecording(r *http.Request, state *request.State) *recording {
+func newRecording(r *http.Request, state *request.State, index uint64) *recording {
 	original := *r
 	original.Header = r.Header.Clone()
 	original.URL = new(url.URL)
 	*original.URL = *r.URL
-	rec := &recording{request: &original, requestBody: request.RecordBody(&r.Body, maxRecordedBody)}
+	rec := &recording{start: &rehearsal.Start{Index: index, Time: time.Now()}, request: &original, requestBody: request.RecordBody(&r.Body, maxRecordedBody)}
 	if vars, ok := r.Context().Value(caddyhttp.VarsCtxKey).(map[string]any); ok {
 		rec.vars = maps.Clone(vars)
 	}

@@ -2,12 +2,9 @@ package rollout
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
-	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -18,8 +15,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/proxy"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
 // outcome is the result of replaying a request against one table: the upstream request and the client's response.
@@ -31,15 +30,39 @@ type outcome struct {
 	hookErr   error  // the error of a failed hook
 	undecided string // why the replay is inconclusive, or ""
 
-	upstream string            // the upstreams that could get the request, or ""
-	sent     map[string]string // the parts of the upstream request
-	form     responseForm      // the form of response that it asks for
-	stopped  bool              // the recording has no response for this upstream request
-	response map[string]string // the parts of the response
+	upstream string       // the upstreams that could get the request, or ""
+	sent     parts        // the upstream request
+	form     responseForm // the form of response that it asks for
+	stopped  bool         // the recording has no response for this upstream request
+	diverged bool         // that is because it differs from the live one
+	response parts        // so far, if the replay was stopped
+	effects  parts        // what modules have written
+
+	steps []tail.Step  // the hooks that have run
+	view  *change.View // nil for the live table
 }
 
-// maxReplay bounds a replay. No client would ever end a stream that a script produces in it.
-const maxReplay = time.Minute
+// compared returns the parts to compare. The response and the effects count only if both replays got equally far.
+func (o *outcome) compared(complete bool) parts {
+	all := parts{}
+	if maps.Copy(all, o.sent); complete {
+		maps.Copy(all, o.response)
+		maps.Copy(all, o.effects)
+	}
+	return all
+}
+
+// ran reports whether a hook of a module has run.
+func (o *outcome) ran(module string) bool {
+	return slices.ContainsFunc(o.steps, func(s tail.Step) bool { return strings.HasPrefix(s.Name, module+" ") })
+}
+
+const (
+	// maxReplay bounds a replay. No client would ever end a stream that a script produces in it.
+	maxReplay = time.Minute
+	// maxSettle bounds the wait for its ctx.waitUntil tasks.
+	maxSettle = 5 * time.Second
+)
 
 // replayer runs recorded requests without side effects.
 type replayer struct {
@@ -48,25 +71,30 @@ type replayer struct {
 	candidate *gateway.Trial
 }
 
-// run serves a recorded request with a match from either table. The recorded response is used if baseline is nil, or
-// if the upstream request equals that of baseline in all parts but noise.
-func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome, noise map[string]bool) *outcome {
-	result, to := new(outcome), &hashingWriter{header: http.Header{}, hash: sha256.New()}
+// run serves a recorded request with a match of the live table if samples is nil, and else of the candidate's. The
+// candidate gets the recorded response only if its upstream request agrees with the samples.
+func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run, samples []*outcome) *outcome {
+	result, to := new(outcome), &responseRecorder{header: http.Header{}}
 	if matched.Err != nil {
 		result.status, result.reason = request.StatusOf(matched.Err), request.Reason(matched.Err)
+		_ = request.HandlerError(to, matched.Err, false) // for its headers
+		result.response = to.parts()
 		return result
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
-	r := rec.replayRequest(ctx, run, to)
+	if samples != nil {
+		result.view = rp.candidate.Overlay.View(change.InReplay)
+	}
+	r := rec.replayRequest(result.view.With(ctx), run, to)
 	state := request.StateOf(r)
 	m := rp.rehearser.Match(rp.candidate, matched.Match)
 	ip := request.ClientIP(r)
-	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, noise: noise}
+	upstream := &replayProxy{outcome: result, recording: rec, run: run, samples: samples}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		return rp.rehearser.Serve(w, r, m, ip, &request.StateOf(r).Trace, upstream)
 	})
-	state.Names, state.Stats = m.Names(), m.Stats()
+	state.Names, state.Stats, state.State.Watched = m.Names(), m.Stats(), true
 	if steps := m.Chain(); steps != nil {
 		if err := rp.policies.Add(steps); err != nil {
 			run.Undecided(err.Error())
@@ -76,7 +104,9 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	if ctx.Err() != nil {
 		run.Undecided("the response did not end within " + maxReplay.String())
 	}
-	result.Names, result.hookErr, result.undecided = m.Names(), state.State.Failure, run.Why()
+	result.effects = rp.effects(ctx, run)
+	result.Names, result.steps, result.undecided = m.Names(), state.State.Steps, run.Why()
+	result.hookErr = state.State.Failure
 	if result.stopped {
 		return result
 	}
@@ -85,8 +115,23 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	if err != nil && result.reason == "" {
 		result.reason = request.Reason(err)
 	}
+	_ = request.HandlerError(to, err, false) // for its headers
 	result.response = to.parts()
 	return result
+}
+
+// effects waits for the background tasks of a replay, and returns what it has written.
+func (rp *replayer) effects(ctx context.Context, run *rehearsal.Run) parts {
+	ctx, cancel := context.WithTimeout(ctx, maxSettle)
+	defer cancel()
+	if !rp.rehearser.Settle(ctx) {
+		run.Undecided("a ctx.waitUntil task did not end within " + maxSettle.String())
+	}
+	effects, err := effectParts(run.Effects())
+	if err != nil {
+		run.Undecided("the writes of a module cannot be compared")
+	}
+	return effects
 }
 
 // serve runs the chain and next, and converts the panic of an aborted response to an error.
@@ -109,8 +154,7 @@ type replayProxy struct {
 	outcome   *outcome
 	recording *recording
 	run       *rehearsal.Run
-	baseline  *outcome
-	noise     map[string]bool
+	samples   []*outcome // of the live table; nil in its own replay
 }
 
 // Forward implements [gateway.Forwarder].
@@ -123,22 +167,26 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	attempt.Header = proxy.UpstreamHeader(r)
 	out := x.UpstreamRequest(r.Context(), attempt)
 	p.outcome.sent, p.outcome.form = sentParts(out), formOf(out)
-	for name, value := range x.Settings() {
+	settings, err := x.Settings()
+	if err != nil {
+		p.run.Undecided("the settings of the service cannot be compared")
+	}
+	for name, value := range settings {
 		p.outcome.sent["service "+name] = value
 	}
 	stop := func() error {
-		p.outcome.stopped = true
+		p.outcome.stopped, p.outcome.response = true, (&responseRecorder{header: w.Header()}).parts()
 		_, err := x.Result(out, nil, errStopped, false)
 		return err
 	}
-	if p.baseline != nil && (p.baseline.upstream != p.outcome.upstream || len(differing(p.baseline.sent, p.outcome.sent, p.noise)) > 0) {
+	if p.outcome.diverged = p.diverges(); p.outcome.diverged {
 		return stop()
 	}
 	res, failure := p.recording.replayResponse(p.run, out) //nolint:bodyclose // the body is in memory
 	if res == nil && failure == nil {
 		return stop()
 	}
-	if p.baseline != nil && res != nil && !p.baseline.form.satisfies(res, p.outcome.form) {
+	if p.samples != nil && res != nil && !p.samples[0].form.satisfies(res, p.outcome.form) {
 		p.run.Undecided("a changed module reads responses, and this one has no body, is partial, or has an unsupported encoding")
 		return stop()
 	}
@@ -151,89 +199,16 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	return proxy.WriteResponse(w, res)
 }
 
-// sentParts splits an upstream request into the named parts that are compared.
-func sentParts(r *http.Request) map[string]string {
-	method := r.Method
-	if method == http.MethodHead {
-		method = http.MethodGet // see [responseForm]
+// diverges reports whether the upstream request differs from that of the live table.
+func (p *replayProxy) diverges() bool {
+	if p.samples == nil {
+		return false
 	}
-	parts := map[string]string{
-		"request method": method, "request path": r.URL.EscapedPath(), "request query": r.URL.RawQuery, "request host": r.Host,
+	sent := make([]parts, len(p.samples))
+	for i, s := range p.samples {
+		sent[i] = s.sent
 	}
-	for name, values := range r.Header {
-		if !slices.Contains(routeHeaders[:], name) && !isFormHeader(name) {
-			parts["request header "+name] = strings.Join(values, "\n")
-		}
-	}
-	if body, raw := r.Body.(*replayBody); r.Body != nil && r.Body != http.NoBody && (!raw || body.complete) {
-		digest := sha256.New()
-		if _, err := io.Copy(digest, r.Body); err == nil {
-			parts["request body"] = hex.EncodeToString(digest.Sum(nil))
-		}
-	}
-	return parts
-}
-
-// routeHeaders name the route and the service. Changes of route and upstream are reported separately.
-var routeHeaders = [...]string{"X-Dgate-Route", "X-Dgate-Service"}
-
-// hashingWriter records the status and header of a response, and a hash of its body.
-type hashingWriter struct {
-	header http.Header
-	status int
-	hash   hash.Hash
-	sent   http.Header
-}
-
-// Header implements [http.ResponseWriter].
-func (w *hashingWriter) Header() http.Header { return w.header }
-
-// WriteHeader implements [http.ResponseWriter].
-func (w *hashingWriter) WriteHeader(status int) {
-	if w.status == 0 && status >= 200 {
-		w.status, w.sent = status, w.header.Clone()
-	}
-}
-
-// Write implements [http.ResponseWriter].
-func (w *hashingWriter) Write(p []byte) (int, error) {
-	w.WriteHeader(http.StatusOK)
-	return w.hash.Write(p)
-}
-
-// FlushError supports [http.ResponseController].
-func (*hashingWriter) FlushError() error { return nil }
-
-// parts splits the response into the named parts that are compared, without headers that depend on the time.
-func (w *hashingWriter) parts() map[string]string {
-	if w.sent == nil {
-		w.sent = w.header
-	}
-	parts := map[string]string{"response body": hex.EncodeToString(w.hash.Sum(nil))}
-	for name, values := range w.sent {
-		switch name {
-		case "Date", "Age", "Ratelimit", "Retry-After":
-		default:
-			parts["response header "+name] = strings.Join(values, "\n")
-		}
-	}
-	return parts
-}
-
-// differing returns the sorted names of the parts that differ, except for noise.
-func differing(a, b map[string]string, noise map[string]bool) (names []string) {
-	for name, value := range a {
-		if other, ok := b[name]; (!ok || other != value) && !noise[name] {
-			names = append(names, name)
-		}
-	}
-	for name := range b {
-		if _, ok := a[name]; !ok && !noise[name] {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
+	return p.samples[0].upstream != p.outcome.upstream || len(p.outcome.sent.compare(sent).differing) > 0
 }
 
 var _ gateway.Forwarder = (*replayProxy)(nil)

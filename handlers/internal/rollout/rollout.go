@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
@@ -15,105 +16,135 @@ import (
 // Env is what canaries and rehearsals need from the running configuration.
 type Env struct {
 	Gateway *gateway.Gateway
+	Table   *gateway.Table
 	Chains  *chain.Set
 	Queue   *Queue
 }
 
-// Request tracks a request that the candidate and the live table would serve differently.
+// MatchResult is the result of matching a request in the live table or the candidate's.
+type MatchResult struct {
+	Match gateway.Match
+	Err   error // set if no route matches
+}
+
+// Request tracks a request that a candidate may affect.
 type Request struct {
 	candidate  *gateway.Trial
-	inCanary   bool // whether the canary serves it
 	env        Env
 	live, next MatchResult
-	recording  *recording // nil outside a rehearsal
+	// view records the changes that the request uses. It decides whether the request is affected, unless rerouted is
+	// set because the tables have different plans for it.
+	view      *change.View
+	rerouted  bool
+	inCanary  bool       // whether the canary serves it
+	upgrade   bool       // whether it cannot be replayed
+	recording *recording // nil outside a rehearsal, and if the queue was full
 }
 
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
-// clients of a canary. The Request is nil if both tables have the same plan for r.
+// clients of a canary. The Request is nil if the candidate cannot affect r; otherwise r gets a new context.
 func Begin(env Env, cand *gateway.Trial, namespace string, r *http.Request, state *request.State, live MatchResult) (MatchResult, *Request) {
 	var next MatchResult
 	next.Match, next.Err = env.Gateway.MatchTried(cand, namespace, r)
 	if cand.Record.Mode == candidate.Canary {
 		state.Canary = cand.Record.ID
 	}
-	if next.Match.Plan == live.Match.Plan && (live.Match.Plan != nil || request.StatusOf(next.Err) == request.StatusOf(live.Err)) {
+	rerouted := !gateway.SameMatch(live.Match, live.Err, next.Match, next.Err)
+	if !rerouted && !cand.MayReach(live.Match) {
 		cand.Tally.Untouched()
 		return live, nil
 	}
-	cand.Tally.Touched()
-	req := &Request{candidate: cand, env: env, live: live, next: next}
-	if cand.Record.Mode == candidate.Rehearsal {
-		req.record(r, state)
-		return live, req
-	}
-	client := request.ClientIP(r)
-	if req.inCanary = cand.Record.Takes(client); req.inCanary {
-		state.InCanary = true
-		return next, req
-	}
-	return live, req
-}
-
-// record starts recording the request, unless it cannot be replayed or the queue is full.
-func (req *Request) record(r *http.Request, state *request.State) {
+	req := &Request{candidate: cand, env: env, live: live, next: next, rerouted: rerouted}
+	ctx, served, mode := r.Context(), live, change.Baseline
 	switch {
+	case cand.Record.Takes(request.ClientIP(r)):
+		req.inCanary, state.InCanary = true, true
+		state.SetField("canary", cand.Record.ID)
+		ctx, served, mode = cand.On(ctx), next, change.InCanary
+	case cand.Record.Mode == candidate.Canary:
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
-		req.candidate.Tally.Undecided("it is a WebSocket, another upgrade or a CONNECT request")
-	case req.env.Queue.full():
-		req.candidate.Tally.Skipped()
-	default:
-		req.recording = newRecording(r, state)
+		req.upgrade = true
+	case !env.Queue.full():
+		req.recording = newRecording(r, state, cand.Applied())
+		ctx = req.recording.start.With(ctx)
 	}
+	req.view = cand.Overlay.View(mode)
+	*r = *r.WithContext(req.view.With(ctx)) // in place: the replacer has the pointer
+	if req.upgrade && rerouted {            // it may not end before the rehearsal does
+		req.countUpgrade()
+		return live, nil
+	}
+	return served, req
 }
 
-// Serves reports whether the candidate serves the request.
-func (req *Request) Serves() bool { return req != nil && req.inCanary }
-
-// FallThrough ends a request that the next handler serves. A rehearsal reports it if the candidate has a route for it.
-func (req *Request) FallThrough() {
-	if req != nil && req.recording != nil && req.next.Err == nil {
-		names := req.next.Match.Names()
-		req.candidate.Tally.Differs(candidate.Difference{Namespace: names.Namespace, NewRoute: names.Route}, req.recording.example(""))
-	}
+func (req *Request) countUpgrade() {
+	req.candidate.Tally.Touched()
+	req.candidate.Tally.Undecided("it is a WebSocket, another upgrade or a CONNECT request")
 }
 
-// End counts the result for a canary, or queues the replay for a rehearsal.
-func (req *Request) End(status int, state *request.State) {
-	switch {
-	case req == nil:
-	case req.candidate.Record.Mode == candidate.Canary:
-		req.candidate.Tally.Served(req.inCanary, status >= http.StatusInternalServerError || state.State.Failure != nil)
-	case req.recording != nil:
-		req.rehearse(status)
-	}
-}
-
-// rehearse queues the replay. It skips a request that finishes after the rehearsal has ended.
-func (req *Request) rehearse(status int) {
-	policies, tally := req.env.Chains, req.candidate.Tally
-	tally.Begin()
-	if !req.candidateRuns() {
-		tally.End()
-		tally.Skipped()
+// FallThrough ends a request that the next handler serves. fallsThrough reports whether that is done for a match error.
+func (req *Request) FallThrough(fallsThrough func(error) bool) {
+	if req == nil {
 		return
 	}
-	rehearser := req.env.Gateway.Rehearser()
-	state := req.env.Queue.stateOf(req.candidate.Record.ID, policies, rehearser)
+	tally := req.candidate.Tally
+	switch {
+	case fallsThrough(req.next.Err) && fallsThrough(req.live.Err):
+		tally.Untouched()
+	case req.candidate.Record.Mode == candidate.Canary:
+		tally.Touched()
+	case req.recording == nil:
+		tally.Touched()
+		tally.Skipped()
+	case req.next.Err != nil:
+		tally.Touched()
+		tally.Differs(candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.next.Err)}, req.recording.example(""))
+	default:
+		names, view := req.next.Match.Names(), req.candidate.Overlay.View(change.Baseline)
+		view.Use(req.next.Match.Resources(func(string) bool { return false }, false)...)
+		tally.Touched()
+		tally.Exercised(view.Used())
+		tally.Differs(candidate.Difference{Namespace: names.Namespace, NewRoute: names.Route}, req.recording.example(""))
+	}
+}
+
+// End counts the result for a canary, or queues the replay for a rehearsal. truncated is as
+// [request.Writer.Truncated] says.
+func (req *Request) End(status int, truncated bool, state *request.State) {
+	switch tally := req.candidate.Tally; {
+	case !req.rerouted && len(req.view.Used()) == 0:
+		tally.Untouched()
+	case req.candidate.Record.Mode == candidate.Canary:
+		tally.Touched()
+		tally.Served(req.inCanary, status, status >= http.StatusInternalServerError || status == gateway.StatusClientClosed || truncated || state.State.Failure != nil)
+	case req.upgrade:
+		req.countUpgrade()
+	default:
+		req.rehearse(status, state.Limited)
+	}
+}
+
+// rehearse queues the replay. A request that finishes after the rehearsal is not part of it.
+func (req *Request) rehearse(status int, limited bool) {
+	tally, id := req.candidate.Tally, req.candidate.Record.ID
+	tally.Begin()
+	if current := req.env.Gateway.Table().Trial(id); current == nil || current.Record.Over(time.Now()) {
+		tally.End()
+		return
+	}
+	tally.Touched()
+	rehearser := req.env.Gateway.Rehearser(id)
+	state := req.env.Queue.stateOf(id, req.env.Chains, rehearser)
 	c := &comparison{
 		replayer:  replayer{rehearser, state.policies, req.candidate},
-		recording: req.recording, live: req.live, next: req.next, status: status, state: state,
+		recording: req.recording, live: req.live, next: req.next, table: req.env.Table,
+		status: status, limited: limited, state: state,
 	}
-	if !req.env.Queue.add(func() {
+	if req.recording == nil || !req.env.Queue.add(func() {
 		defer tally.End()
 		c.compare()
 	}) {
-		tally.End()
 		tally.Skipped()
+		tally.End()
 	}
-}
-
-// candidateRuns reports whether the request's candidate is still running.
-func (req *Request) candidateRuns() bool {
-	current := req.env.Gateway.Table().Trial()
-	return current != nil && current.Record.ID == req.candidate.Record.ID && !current.Record.Over(time.Now())
 }

@@ -24,16 +24,16 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 		t.Fatal(err)
 	}
 	queue := env.Queue
-	if queue.stateOf("a", env.Chains, env.Gateway.Rehearser()) == nil {
+	if queue.stateOf("a", env.Chains, env.Gateway.Rehearser("a")) == nil {
 		t.Fatal("the rehearsal has no state")
 	}
-	env.Gateway.EndRehearsal()
-	if queue.state != nil {
+	env.Gateway.EndRehearsal("a")
+	if len(queue.states) > 0 {
 		t.Error("the state outlives the rehearsal")
 	}
 	late := &Request{env: env, candidate: &gateway.Trial{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()}}
-	late.rehearse(http.StatusOK)
-	if c := late.candidate.Tally.Counts(); c.Skipped != 1 || !late.candidate.Tally.Idle() || queue.state != nil {
+	late.rehearse(http.StatusOK, false)
+	if c := late.candidate.Tally.Counts(); c.Requests != 0 || !late.candidate.Tally.Idle() || len(queue.states) > 0 {
 		t.Errorf("a late request restarted the rehearsal: %+v", c)
 	}
 }

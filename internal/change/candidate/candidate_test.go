@@ -2,6 +2,7 @@ package candidate
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -90,5 +91,78 @@ func TestExamplesAreShort(t *testing.T) {
 	tally.Differs(Difference{}, Example{URL: "a" + strings.Repeat("é", 10_000), Detail: strings.Repeat("b", 10_000)})
 	if e := tally.Counts().Findings[0].Examples[0]; len(e.URL)+len(e.Detail) > 1000 || !utf8.ValidString(e.URL) {
 		t.Errorf("it has %d and %d bytes: %q", len(e.URL), len(e.Detail), e.URL)
+	}
+}
+
+func TestVerdict(t *testing.T) {
+	now := time.Now()
+	clean := Counts{Requests: 100, Touched: 100, Decided: 100, Exercised: []int{1}}
+	for name, tt := range map[string]struct {
+		edit func(*Record, *Report)
+		want string
+	}{
+		"exercised":            {func(*Record, *Report) {}, Unchanged},
+		"a finding":            {func(_ *Record, r *Report) { r.Counts.Changed, r.Skipped = 1, 50 }, Changed},
+		"nothing exercised":    {func(_ *Record, r *Report) { r.Exercised = nil }, Inconclusive},
+		"one skipped":          {func(_ *Record, r *Report) { r.Skipped = 1 }, Inconclusive},
+		"one undecided":        {func(_ *Record, r *Report) { r.Undecided = map[string]uint64{"why": 1} }, Inconclusive},
+		"within the tolerance": {func(rec *Record, r *Report) { rec.MaxUndecided, r.Skipped = 0.05, 5 }, Unchanged},
+		"above it":             {func(rec *Record, r *Report) { rec.MaxUndecided, r.Skipped = 0.05, 6 }, Inconclusive},
+		"a missing node":       {func(_ *Record, r *Report) { r.Missing = []string{"n2"} }, Inconclusive},
+		"a restarted node":     {func(_ *Record, r *Report) { r.Restarted = true }, Inconclusive},
+		"still running":        {func(_ *Record, r *Report) { r.State = Running }, Inconclusive},
+		"out of date":          {func(_ *Record, r *Report) { r.State = Broken }, Inconclusive},
+	} {
+		rec := &Record{Mode: Rehearsal, Ends: now, Changes: []Change{{Kind: "route"}, {Kind: "module"}}}
+		r := NewReport(rec, now)
+		r.Counts = clean
+		tt.edit(rec, r)
+		if r.Conclude(rec, now); r.Verdict != tt.want || r.Untested[0].Kind != "route" {
+			t.Errorf("%s: %s %q, untested %v; want %s", name, r.Verdict, r.Doubts, r.Untested, tt.want)
+		}
+	}
+}
+
+// A canary that turns bad after a long healthy run is noticed, and the usual failures of both groups are not.
+func TestWindow(t *testing.T) {
+	rec, began := &Record{Mode: Canary, MaxErrors: 0.01}, time.Now()
+	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // reproducible on purpose
+	var w Window
+	var c Counts
+	serve := func(s *Served, n int, rate float64) {
+		for range n {
+			if s.Requests++; random.Float64() < rate {
+				s.Failures++
+			}
+		}
+	}
+	const healthy = 3600
+	for second := range healthy + 60 {
+		rate := 0.05
+		if second >= healthy {
+			rate = 0.5
+		}
+		serve(&c.Live, 40, 0.05)
+		serve(&c.Canary, 2, rate)
+		if reason := w.TooManyErrors(rec, c, began.Add(time.Duration(second)*time.Second)); reason != "" {
+			if second < healthy || rec.TooManyErrors(c) != "" {
+				t.Errorf("after %d s: %s; in total: %q", second, reason, rec.TooManyErrors(c))
+			}
+			return
+		}
+	}
+	t.Error("half of the requests have failed for a minute")
+}
+
+func TestHold(t *testing.T) {
+	for _, tt := range []struct {
+		share  float64
+		canary Served
+		holds  bool
+	}{{0.05, Served{}, false}, {0.05, Served{10, 2}, true}, {1, Served{19, 0}, true}, {1, Served{20, 0}, false}, {1, Served{25, 4}, true}} {
+		rec := &Record{Mode: Canary, Share: tt.share, MaxErrors: 0.01, Schedule: &Schedule{Shares: []float64{0.05, 1}, MinRequests: Enough}}
+		if why := rec.hold(Counts{Canary: tt.canary}); (why != "") != tt.holds {
+			t.Errorf("at %v with %+v: %q", tt.share, tt.canary, why)
+		}
 	}
 }

@@ -1,10 +1,11 @@
-// Package candidate is a change that is tried on live requests before it is made: what is stored of it, what
-// nodes have counted and found, and the report that all of that adds up to.
+// Package candidate describes a change that is tested on live requests before it is made: its stored record, what
+// nodes count and find, and the report that sums that up.
 package candidate
 
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"strconv"
 	"time"
 )
 
@@ -16,16 +17,24 @@ const (
 	Canary = "canary"
 )
 
-// Record is a candidate as it is stored. There is one at a time.
+// Record is a candidate as it is stored. A namespace has one at a time.
 type Record struct {
 	// ID tells it from those before and after it.
 	ID string `json:"id"`
+	// Namespace is the only one whose requests it can affect. It is empty if it can affect all.
+	Namespace string `json:"namespace,omitempty"`
 	// Mode is one of [Rehearsal] and [Canary].
 	Mode string `json:"mode"`
 	// Share is how many of the clients a canary serves, from 0 to 1.
 	Share float64 `json:"share,omitempty"`
+	// Seed selects those clients. Default: the ID.
+	Seed string `json:"seed,omitempty"`
+	// Schedule is set for a canary that advances and is promoted by itself.
+	Schedule *Schedule `json:"schedule,omitempty"`
 	// MaxErrors is how many more of its requests may fail than of the others, from 0 to 1.
 	MaxErrors float64 `json:"maxErrors,omitempty"`
+	// MaxUndecided is the share of the affected requests that a conclusive rehearsal may leave undecided, from 0 to 1.
+	MaxUndecided float64 `json:"maxUndecided,omitempty"`
 	// Author has made it, if that is known.
 	Author string `json:"author,omitempty"`
 	// Began is when.
@@ -34,10 +43,34 @@ type Record struct {
 	Ends time.Time `json:"ends,omitzero"`
 	// Aborted is why it has ended before, "" if it has not.
 	Aborted string `json:"aborted,omitempty"`
+	// Outdated is set if it was aborted because its resources have changed.
+	Outdated bool `json:"outdated,omitempty"`
 	// Changes are what it would do, for people.
 	Changes []Change `json:"changes"`
 	// Command has the operations, as package state encodes them. Secrets are encrypted in it.
 	Command []byte `json:"command"`
+}
+
+// Schedule is the plan of a canary that advances by itself.
+type Schedule struct {
+	// Shares are in ascending order, from 0 to 1.
+	Shares []float64 `json:"shares"`
+	// Step is the minimum duration of each share.
+	Step time.Duration `json:"step"`
+	// Due is when the current share has lasted that long.
+	Due time.Time `json:"due"`
+	// MinRequests is how many affected requests the canary must have served before it is promoted.
+	MinRequests uint64 `json:"minRequests"`
+}
+
+// After returns the share that follows the given one, or false if promotion does.
+func (s *Schedule) After(share float64) (float64, bool) {
+	for _, next := range s.Shares {
+		if next > share {
+			return next, true
+		}
+	}
+	return 0, false
 }
 
 // Change is what a candidate would do with a resource.
@@ -53,11 +86,31 @@ func (r *Record) Over(now time.Time) bool {
 	return r.Aborted != "" || !r.Ends.IsZero() && !now.Before(r.Ends)
 }
 
+// Overlaps reports whether r and a candidate of the given namespace can affect the same requests.
+func (r *Record) Overlaps(namespace string) bool {
+	return r.Namespace == "" || namespace == "" || r.Namespace == namespace
+}
+
 // Takes tells whether a client is one of the share. All nodes say the same.
 func (r *Record) Takes(client string) bool {
 	if r.Mode != Canary {
 		return false
 	}
-	sum := sha256.Sum256([]byte(r.ID + " " + client))
+	seed := r.Seed
+	if seed == "" {
+		seed = r.ID
+	}
+	sum := sha256.Sum256([]byte(seed + " " + client))
 	return float64(binary.BigEndian.Uint64(sum[:])>>11)/(1<<53) < r.Share
+}
+
+// Percent formats a share.
+func Percent(share float64) string { return strconv.FormatFloat(share*100, 'g', 12, 64) + "%" }
+
+// Scope describes the namespace of a candidate.
+func Scope(namespace string) string {
+	if namespace == "" {
+		return "all namespaces"
+	}
+	return "namespace " + namespace
 }

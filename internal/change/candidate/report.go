@@ -2,6 +2,7 @@ package candidate
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -15,12 +16,34 @@ const (
 	Aborted = "aborted"
 	// Broken does not fit to what is there any more.
 	Broken = "broken"
+	// Promoted is the state of a canary whose changes were made. It is known only from the history.
+	Promoted = "promoted"
+)
+
+// The events of a canary in the history, besides [Aborted] and [Promoted].
+const (
+	// Started is its first event.
+	Started = "started"
+	// Adjusted is a new share.
+	Adjusted = "adjusted"
+)
+
+// The verdicts of a rehearsal.
+const (
+	// Unchanged means that the changes were exercised, and that the traffic would get the same responses.
+	Unchanged = "unchanged"
+	// Changed means that a request would be handled differently.
+	Changed = "changed"
+	// Inconclusive means that no difference was found, but that there may be one.
+	Inconclusive = "inconclusive"
 )
 
 // Report is how a candidate does on all nodes.
 type Report struct {
 	ID string `json:"id"`
-	// Mode is one of [Rehearsal] and [Canary], State one of [Running], [Over], [Aborted] and [Broken].
+	// Namespace is empty for a candidate of all namespaces.
+	Namespace string `json:"namespace,omitempty"`
+	// Mode is one of [Rehearsal] and [Canary], State one of [Running], [Over], [Aborted], [Broken] and [Promoted].
 	Mode  string `json:"mode"`
 	State string `json:"state"`
 	// Reason is why it has ended, or is broken.
@@ -30,28 +53,117 @@ type Report struct {
 	Ends      *time.Time `json:"ends,omitempty"`
 	Share     float64    `json:"share,omitempty"`
 	MaxErrors float64    `json:"maxErrors,omitempty"`
-	Changes   []Change   `json:"changes"`
+	// Schedule is that of a canary that advances by itself. Waiting says why it does not, although it is due.
+	Schedule *Schedule `json:"schedule,omitempty"`
+	Waiting  string    `json:"waiting,omitempty"`
+	// Index is the transaction that has promoted a canary.
+	Index   uint64   `json:"index,omitempty"`
+	Changes []Change `json:"changes"`
+	// Verdict is that of a rehearsal, so far. Doubts are the reasons for [Inconclusive].
+	Verdict string   `json:"verdict,omitempty"`
+	Doubts  []string `json:"doubts,omitempty"`
+	// Untested are the changes that no decided request of a rehearsal has exercised.
+	Untested []Change `json:"untested,omitempty"`
 	// Nodes have told what they have seen; Missing have not, or not until the end.
 	Nodes   []string `json:"nodes"`
 	Missing []string `json:"missing"`
 	Counts
 }
 
-const (
-	// enough is how many requests of a canary must have been served before it is judged, and enoughFailures how many
-	// of them must have failed.
-	enough         = 20
-	enoughFailures = 5
-)
+// NewReport returns the report of a candidate without any counts.
+func NewReport(rec *Record, now time.Time) *Report {
+	r := &Report{
+		ID: rec.ID, Namespace: rec.Namespace, Mode: rec.Mode, State: Running, Reason: rec.Aborted, Author: rec.Author, Began: rec.Began,
+		Share: rec.Share, MaxErrors: rec.MaxErrors, Schedule: rec.Schedule, Changes: rec.Changes, Nodes: []string{}, Missing: []string{}, Counts: Sum(),
+	}
+	if !rec.Ends.IsZero() {
+		r.Ends = &rec.Ends
+	}
+	switch {
+	case rec.Outdated:
+		r.State = Broken
+	case rec.Aborted != "":
+		r.State = Aborted
+	case rec.Over(now):
+		r.State = Over
+	}
+	return r
+}
 
-// TooManyErrors says that a canary fails more often than it may, or "".
-func (r *Record) TooManyErrors(c Counts) string {
-	if r.Mode != Canary || c.Canary.Requests < enough || c.Canary.Failures < enoughFailures || c.Canary.Rate() <= c.Live.Rate()+r.MaxErrors {
-		return ""
+// Conclude completes a report whose state, nodes and counts are set.
+func (r *Report) Conclude(rec *Record, now time.Time) {
+	exercised := make([]bool, len(r.Changes))
+	for _, i := range r.Exercised {
+		if i >= 0 && i < len(exercised) {
+			exercised[i] = true
+		}
 	}
-	reason := fmt.Sprintf("%d of %d requests have failed with the changes", c.Canary.Failures, c.Canary.Requests)
-	if c.Live.Requests > 0 {
-		reason += fmt.Sprintf(", and %d of %d without them", c.Live.Failures, c.Live.Requests)
+	r.Exercised = nil
+	if r.Mode == Canary {
+		if r.Stopped != "" && r.State == Running {
+			r.State, r.Reason = Aborted, r.Stopped
+		}
+		if r.State == Running && r.Schedule != nil && !now.Before(r.Schedule.Due) {
+			r.Waiting = rec.hold(r.Counts)
+		}
+		return
 	}
-	return reason
+	for i, c := range r.Changes {
+		if !exercised[i] {
+			r.Untested = append(r.Untested, c)
+		}
+	}
+	if r.Counts.Changed > 0 {
+		r.Verdict = Changed
+	} else if r.Doubts = r.doubts(rec); len(r.Doubts) > 0 {
+		r.Verdict = Inconclusive
+	} else {
+		r.Verdict = Unchanged
+	}
+}
+
+// doubts lists why a rehearsal without findings does not show that nothing would change.
+func (r *Report) doubts(rec *Record) (all []string) {
+	open := r.Skipped
+	for _, n := range r.Undecided {
+		open += n
+	}
+	switch r.State {
+	case Running:
+		all = append(all, "the rehearsal has not finished")
+	case Aborted, Broken:
+		all = append(all, "the rehearsal is out of date or was ended early")
+	}
+	if float64(open) > rec.MaxUndecided*float64(r.Touched) {
+		all = append(all, fmt.Sprintf("%d of %d affected requests were not decided", open, r.Touched))
+	}
+	if len(r.Untested) == len(r.Changes) {
+		all = append(all, "no decided request exercised the changes")
+	}
+	if len(r.Missing) > 0 {
+		all = append(all, "the results of some nodes are missing")
+	}
+	if r.Restarted {
+		all = append(all, "a node started after the rehearsal did, so results may be lost")
+	}
+	return all
+}
+
+// Summary describes the candidate in one line.
+func (r *Report) Summary() string {
+	text := r.Mode + " in " + Scope(r.Namespace)
+	if r.Author != "" {
+		text += ", by " + r.Author
+	}
+	text += ": " + r.State
+	switch {
+	case r.Reason != "":
+		return text + ": " + r.Reason
+	case r.Mode == Canary && r.State == Running:
+		text += fmt.Sprintf(" for %s of the clients; %d of %d requests failed", Percent(r.Share), r.Canary.Failures, r.Canary.Requests)
+		return strings.TrimSuffix(text+"; "+r.Waiting, "; ")
+	case r.State == Over:
+		return text + ", " + r.Verdict
+	}
+	return text
 }

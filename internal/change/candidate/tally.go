@@ -3,6 +3,7 @@ package candidate
 import (
 	"cmp"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -12,7 +13,7 @@ import (
 // Served counts requests that clients have got an answer to.
 type Served struct {
 	Requests uint64 `json:"requests"`
-	// Failures are answers of 500 and more, and failed hooks.
+	// Failures are statuses of 500 and more, failed hooks, and responses that the client did not wait for.
 	Failures uint64 `json:"failures"`
 }
 
@@ -40,24 +41,44 @@ type Counts struct {
 	// Live and Canary compare the touched requests that the table in use has served with those of a canary.
 	Live   Served `json:"live"`
 	Canary Served `json:"canary"`
+	// Rejected are the responses of both with a status of 4xx, which are no failures.
+	Rejected Rejected `json:"rejected,omitzero"`
+	// Stopped is why a node has stopped a canary on its own.
+	Stopped string `json:"stopped,omitempty"`
+	// Ignored are the parts that a rehearsal did not compare, because they vary between identical requests.
+	Ignored []string `json:"ignored,omitempty"`
+	// Exercised are the positions in [Record.Changes] of the changes that decided requests have used.
+	Exercised []int `json:"exercised,omitempty"`
+	// Restarted is set if a node has started after the candidate.
+	Restarted bool `json:"restarted,omitempty"`
+}
+
+// Rejected counts responses with a status of 4xx.
+type Rejected struct {
+	Live   uint64 `json:"live"`
+	Canary uint64 `json:"canary"`
 }
 
 // Tally counts on one node. Its methods may be called from any goroutine.
 type Tally struct {
 	requests, untouched, touched, skipped atomic.Uint64
 	pending                               atomic.Int64
-	served                                [2]struct{ requests, failures atomic.Uint64 }
+	served                                [2]struct{ requests, failures, rejected atomic.Uint64 }
+	stopped                               atomic.Pointer[string]
+	restarted                             atomic.Bool
 
 	mu        sync.Mutex
 	decided   uint64
 	changed   uint64
 	undecided map[string]uint64
 	findings  map[Difference]*Finding
+	ignored   map[string]bool
+	exercised map[int]bool
 }
 
 // NewTally makes one.
 func NewTally() *Tally {
-	return &Tally{undecided: map[string]uint64{}, findings: map[Difference]*Finding{}}
+	return &Tally{undecided: map[string]uint64{}, findings: map[Difference]*Finding{}, ignored: map[string]bool{}, exercised: map[int]bool{}}
 }
 
 // Begin notes a request that is being decided, and End that it is no more.
@@ -78,8 +99,8 @@ func (t *Tally) Touched() { t.requests.Add(1); t.touched.Add(1) }
 // Skipped counts a request that there was no time to decide.
 func (t *Tally) Skipped() { t.skipped.Add(1) }
 
-// Served counts an answer that a client has got, by the candidate or by the table in use.
-func (t *Tally) Served(byCandidate, failed bool) {
+// Served counts a response that a client has got, from the candidate or from the table in use.
+func (t *Tally) Served(byCandidate bool, status int, failed bool) {
 	s := &t.served[0]
 	if byCandidate {
 		s = &t.served[1]
@@ -87,6 +108,35 @@ func (t *Tally) Served(byCandidate, failed bool) {
 	s.requests.Add(1)
 	if failed {
 		s.failures.Add(1)
+	} else if status >= http.StatusBadRequest {
+		s.rejected.Add(1)
+	}
+}
+
+// Stop makes this node serve all clients without the canary. It reports whether it is the first call.
+func (t *Tally) Stop(reason string) bool { return t.stopped.CompareAndSwap(nil, &reason) }
+
+// Stopped reports whether [Tally.Stop] was called.
+func (t *Tally) Stopped() bool { return t.stopped.Load() != nil }
+
+// Restarted notes that the node may have counted for the candidate before.
+func (t *Tally) Restarted() { t.restarted.Store(true) }
+
+// Exercised notes that a decided request has used the changes at these positions.
+func (t *Tally) Exercised(positions []int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, i := range positions {
+		t.exercised[i] = true
+	}
+}
+
+// Ignored notes a part of a request or response that was not compared.
+func (t *Tally) Ignored(part string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.ignored) < maxFindings {
+		t.ignored[shortened(part)] = true
 	}
 }
 
@@ -141,8 +191,13 @@ func (t *Tally) Counts() Counts {
 		s.Failures = t.served[i].failures.Load()
 		s.Requests = t.served[i].requests.Load()
 	}
+	c.Rejected, c.Restarted = Rejected{t.served[0].rejected.Load(), t.served[1].rejected.Load()}, t.restarted.Load()
+	if reason := t.stopped.Load(); reason != nil {
+		c.Stopped = *reason
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	c.Ignored, c.Exercised = slices.Collect(maps.Keys(t.ignored)), slices.Collect(maps.Keys(t.exercised))
 	c.Decided, c.Changed, c.Undecided = t.decided+t.untouched.Load(), t.changed, maps.Clone(t.undecided)
 	for _, f := range t.findings {
 		one := *f
@@ -164,6 +219,10 @@ func Sum(all ...Counts) Counts {
 		sum.Skipped += c.Skipped
 		sum.Live.add(c.Live)
 		sum.Canary.add(c.Canary)
+		sum.Rejected.Live += c.Rejected.Live
+		sum.Rejected.Canary += c.Rejected.Canary
+		sum.Stopped, sum.Restarted = cmp.Or(sum.Stopped, c.Stopped), sum.Restarted || c.Restarted
+		sum.Ignored, sum.Exercised = append(sum.Ignored, c.Ignored...), append(sum.Exercised, c.Exercised...)
 		for why, n := range c.Undecided {
 			sum.Undecided[why] += n
 		}
@@ -180,6 +239,8 @@ func Sum(all ...Counts) Counts {
 			same.add(f.Examples...)
 		}
 	}
+	slices.Sort(sum.Ignored)
+	sum.Ignored = slices.Compact(sum.Ignored)
 	slices.SortFunc(sum.Findings, func(a, b Finding) int { return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Text, b.Text)) })
 	return sum
 }

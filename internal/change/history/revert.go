@@ -38,6 +38,8 @@ func Revert(db *state.DB, index uint64) (*Undo, error) {
 			return err
 		case t == nil:
 			return resource.Errorf(resource.NotFound, "the history has no transaction %d", index)
+		case len(t.Changes) == 0 && t.Canary.ID != "":
+			return resource.Errorf(resource.Conflict, "transaction %d records that a canary was %s, and changed no resource", index, t.Canary.Action)
 		case len(t.Changes) == 0:
 			return resource.Errorf(resource.Conflict, "transaction %d restored a backup and cannot be reverted: restore another backup instead", index)
 		case t.Large:

@@ -12,22 +12,29 @@ import (
 
 // Run is one decision about one request.
 type Run struct {
-	limiter *ratelimit.Limiter
+	// Start is the state that the run reads.
+	Start *Start
 
-	mu     sync.Mutex
-	taken  []ratelimit.Decision
-	replay int    // how many of them are those of another run, and are given again
-	why    string // it cannot be decided
+	limiter *ratelimit.Limiter
+	locals  sync.Map
+
+	mu      sync.Mutex
+	effects []Effect
+	taken   []ratelimit.Decision
+	replay  int    // how many of them are those of another run, and are given again
+	why     string // it cannot be decided
 }
 
 // NewRun makes a run whose rate limits count with limiter alone.
-func NewRun(limiter *ratelimit.Limiter) *Run { return &Run{limiter: limiter} }
+func NewRun(limiter *ratelimit.Limiter, start *Start) *Run {
+	return &Run{Start: start, limiter: limiter}
+}
 
 // Again is a run of the same request that counts nothing once more.
 func (r *Run) Again() *Run {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return &Run{limiter: r.limiter, taken: r.taken, replay: len(r.taken)}
+	return &Run{Start: r.Start, limiter: r.limiter, taken: r.taken, replay: len(r.taken)}
 }
 
 type runKey struct{}

@@ -15,7 +15,7 @@ import { search } from "./views/search.ts";
 const views: Record<string, { title: string; everywhere?: boolean; open: (path: string[]) => View }> = {
   live: { title: "Live", open: live },
   history: { title: "History", open: changes },
-  candidate: { title: "Candidate", everywhere: true, open: candidate },
+  candidate: { title: "Candidate", open: candidate },
   cluster: { title: "Cluster", everywhere: true, open: cluster },
 };
 

@@ -27,7 +27,7 @@ export function mayWrite(namespace?: string): boolean {
   );
 }
 
-/** Whether that is for all namespaces, as the cluster and candidates are. */
+/** Whether that is for all namespaces, as the cluster is. */
 export function isEverywhere(): boolean {
   return access.namespaces.includes("*");
 }

@@ -1,5 +1,5 @@
-import { isEverywhere, mayWrite } from "../shared/access.ts";
-import { type ApiError, data, withWarnings } from "../shared/api.ts";
+import { mayWrite } from "../shared/access.ts";
+import { data, withWarnings } from "../shared/api.ts";
 import { button, fill, h } from "../shared/dom.ts";
 import { pathOf } from "../shared/registry.ts";
 import { clock, count, percent } from "../shared/format.ts";
@@ -18,8 +18,16 @@ interface Finding {
   examples: { method: string; url: string; detail?: string }[];
 }
 
+interface Change {
+  kind: string;
+  key: Record<string, string>;
+  action: string;
+}
+
 /** A change that is tried on live requests before it is made. */
 interface Report {
+  id: string;
+  namespace?: string;
   mode: "rehearsal" | "canary";
   state: "running" | "over" | "aborted" | "broken";
   reason?: string;
@@ -27,7 +35,13 @@ interface Report {
   began: string;
   ends?: string;
   share?: number;
-  changes: { kind: string; key: Record<string, string>; action: string }[];
+  schedule?: { shares: number[]; due: string };
+  waiting?: string;
+  changes: Change[];
+  verdict?: "unchanged" | "changed" | "inconclusive";
+  doubts?: string[];
+  untested?: Change[];
+  ignored?: string[];
   nodes: string[];
   missing: string[];
   requests: number;
@@ -42,38 +56,36 @@ interface Report {
 
 const pause = 1000;
 
-/** Candidate shows what a change would do, or does for some clients, and makes it or drops it. */
+/** Candidate shows what changes would do, or do for some clients, and makes or drops them. */
 export function candidate(): View {
-  const body = h("div", { class: "scroll" }),
-    actions = h("div", { class: "actions" });
+  const body = h("div", { class: "scroll" });
   let closed = false,
     timer = 0;
   const ask = async () => {
     clearTimeout(timer);
     try {
-      const report = await data<Report>("candidate");
+      const reports = await data<Report[]>("candidates");
       if (closed) return;
-      fill(body, summary(report), findings(report), undecided(report));
-      if (mayWrite() && isEverywhere())
-        fill(
-          actions,
-          button("Abort", () => void end("candidate", "DELETE", "The candidate was aborted.")),
-          button(
-            "Promote",
-            () => void end("candidate/promote", "POST", "The candidate was promoted. It is live."),
-            {
-              class: "primary",
-              disabled: report.state === "broken",
-            },
-          ),
-        );
+      if (!reports.length) fill(body, none());
+      else fill(body, ...reports.reverse().flatMap((r) => [summary(r, actions(r)), findings(r), undecided(r)]));
     } catch (e) {
       if (closed) return;
-      fill(actions);
-      fill(body, (e as ApiError).status === 404 ? none() : empty((e as Error).message));
+      fill(body, empty((e as Error).message));
     }
     timer = setTimeout(ask, pause);
   };
+  const actions = (r: Report) =>
+    mayWrite() &&
+    h(
+      "div",
+      { class: "filters" },
+      button("Abort", () => void end(`candidate?id=${r.id}`, "DELETE", "The candidate was aborted.")),
+      button(
+        "Promote",
+        () => void end(`candidate/promote?id=${r.id}`, "POST", "The candidate was promoted. It is live."),
+        { class: "primary", disabled: r.state === "broken" || r.state === "aborted" },
+      ),
+    );
   const end = (path: string, method: string, text: string) =>
     withWarnings<object>(path, { method }).then(({ warnings }) => {
       tell(text, warnings);
@@ -83,7 +95,7 @@ export function candidate(): View {
   const element = h(
     "div",
     { class: "view" },
-    h("div", { class: "head" }, h("h1", {}, "Candidate"), actions),
+    h("div", { class: "head" }, h("h1", {}, "Candidate")),
     body,
   );
   return {
@@ -121,7 +133,18 @@ function verdict({ mode, changed, decided, canary, live }: Report): string {
   return live.requests ? `${text}, ${usual} without them` : text;
 }
 
-function summary(r: Report): HTMLElement {
+function names(changes: Change[]): string {
+  return changes.map((c) => `${verbs[c.action]} ${c.kind} ${pathOf(c.kind, c.key).join("/")}`).join(", ");
+}
+
+/** What a canary with steps does next. */
+function nextStep({ schedule, share = 0, state, waiting }: Report): string | undefined {
+  if (!schedule || state !== "running") return undefined;
+  const next = schedule.shares.find((s) => s > share);
+  return `${next ? percent(next, 1) : "promotion"}, ${waiting ?? `at ${clock(schedule.due)}`}`;
+}
+
+function summary(r: Report, actions: HTMLElement | false): HTMLElement {
   const state = {
     running: "is running",
     over: "has finished",
@@ -137,14 +160,17 @@ function summary(r: Report): HTMLElement {
         "State",
         `${r.mode === "canary" ? `A canary for ${percent(r.share ?? 0, 1)} of the clients` : "A rehearsal"} ${state}${r.reason ? `: ${r.reason}` : ""}`,
       ],
+      ["Verdict", r.verdict && [r.verdict, r.doubts?.join("; ")].filter(Boolean).join(": ")],
+      ["Next", nextStep(r)],
+      ["Namespace", r.namespace ?? "all"],
       ["Time", `since ${clock(r.began)}${r.ends ? `, until ${clock(r.ends)}` : ""}`],
       ["By", r.author],
-      [
-        "Changes",
-        r.changes.map((c) => `${verbs[c.action]} ${c.kind} ${pathOf(c.kind, c.key).join("/")}`).join(", "),
-      ],
+      ["Changes", names(r.changes)],
+      ["Not exercised", names(r.untested ?? [])],
+      ["Not compared", r.ignored?.join(", ")],
       ["Missing nodes", r.missing.join(", ")],
     ]),
+    actions,
   );
 }
 

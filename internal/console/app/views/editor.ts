@@ -1,4 +1,4 @@
-import { isEverywhere, mayWrite } from "../shared/access.ts";
+import { mayWrite } from "../shared/access.ts";
 import { ApiError, api, data, type FieldError, resourceAt } from "../shared/api.ts";
 import { button, fill, h, href, link } from "../shared/dom.ts";
 import { ago } from "../shared/format.ts";
@@ -77,7 +77,7 @@ export class Editor {
   }
 
   private body(): HTMLElement {
-    const trials = this.kind.routed && isEverywhere() ? [this.rehearse, this.canary] : [];
+    const trials = this.kind.routed ? [this.rehearse, this.canary] : [];
     const actions = this.allowed && h("div", { class: "filters" }, this.save, ...trials);
     const beside = h(
       "div",

@@ -15,6 +15,7 @@ interface Transaction {
   author: string;
   source: string;
   reverts?: number;
+  canary?: { namespace?: string; action: string; detail: string };
   changes: (Result & { unknown?: boolean })[];
   more?: number; // beside those, in a list
 }
@@ -120,13 +121,24 @@ function row(t: Transaction): HTMLElement {
   );
 }
 
+/** The changes of resources. A transaction that only records a canary has none. */
+function changesOf(t: Transaction): Transaction["changes"] {
+  return t.changes.filter((c) => c.kind !== "canary");
+}
+
+function canaryEvent({ canary }: Transaction): string {
+  return canary ? `canary ${canary.action}${canary.namespace ? ` in ${canary.namespace}` : ""}: ${canary.detail}` : "";
+}
+
 function what(t: Transaction): string {
+  if (t.canary && !changesOf(t).length) return canaryEvent(t);
   const text = t.changes
     .slice(0, 4)
     .map((c) => `${c.action} ${c.kind} ${pathOf(c.kind, c.key).join("/")}`)
     .join(", ");
   const rest = t.changes.length > 4 ? ` and ${count(t.changes.length - 4 + (t.more ?? 0), "more", "more")}` : "";
-  return (t.reverts ? `reverted ${t.reverts}: ` : "") + (text ? text + rest : "restored a backup");
+  const cause = t.reverts ? `reverted ${t.reverts}: ` : t.canary ? "canary promoted: " : "";
+  return cause + (text ? text + rest : "restored a backup");
 }
 
 async function show({ index }: Transaction, panel: HTMLElement, close: () => void, again: () => void) {
@@ -143,8 +155,10 @@ async function show({ index }: Transaction, panel: HTMLElement, close: () => voi
         { class: "muted" },
         [date(t.time), t.author && author(t), t.source && `by ${t.source}`].filter(Boolean).join(", "),
       ),
-      ...t.changes.map(changed),
+      t.canary && h("p", {}, canaryEvent(t)),
+      ...changesOf(t).map(changed),
       mayWrite() &&
+        (!t.canary || changesOf(t).length > 0) &&
         h(
           "section",
           {},

@@ -36,6 +36,9 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	if o.cost == 0 {
 		claim.Cost, claim.Mode = 1, ratelimit.Peek
 	}
+	if run := rehearsal.Of(vm.Context()); run != nil { // its counters start at zero, so a lower limit may not show
+		run.Did(rehearsal.Effect{Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, o.burst, o.cost, o.timezone}})
+	}
 	d := rehearsal.Decide(vm.Context(), limiter, &claim)
 	wait := 0.0
 	if d.More == ratelimit.Never {

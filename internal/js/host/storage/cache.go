@@ -24,7 +24,7 @@ type Cache struct {
 	mu      sync.Mutex
 	entries *simplelru.LRU[key, entry]
 	size    int
-	under   *Cache // or nil
+	live    *Cache // set if this one is only for replays
 }
 
 // key names an entry.
@@ -42,13 +42,6 @@ func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.val
 func New() *Cache {
 	c := new(Cache)
 	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(k key, e entry) { c.size -= k.size(e) }) // fails only for sizes below 1
-	return c
-}
-
-// Over makes a cache that has what under has, and changes nothing of it.
-func Over(under *Cache) *Cache {
-	c := New()
-	c.under = under
 	return c
 }
 
@@ -71,9 +64,6 @@ func (c *Cache) get(k key) []byte {
 		c.entries.Remove(k)
 		return nil
 	}
-	if !ok && c.under != nil {
-		return c.under.peek(k)
-	}
 	return e.value
 }
 
@@ -95,10 +85,5 @@ func (c *Cache) remove(k key) bool {
 	defer c.mu.Unlock()
 	e, ok := c.entries.Peek(k)
 	c.entries.Remove(k)
-	if c.under != nil {
-		c.entries.Add(k, entry{}) // it hides what is under it
-		c.size += k.size(entry{})
-		return ok && e.value != nil || !ok && c.under.peek(k) != nil
-	}
 	return ok && (e.expires.IsZero() || clock.Now().Before(e.expires))
 }

@@ -48,13 +48,13 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if len(data) > maxValue {
 		vm.Throw(&js.RangeError{Message: "setCache: the value is larger than " + humanize.IBytes(maxValue)})
 	}
-	switch {
+	switch s := c.storeFor(vm, k); {
 	case lives == 0:
-		c.remove(k)
+		s.remove(k)
 	case lives < 0:
-		c.set(k, data, time.Time{})
+		s.set(k, data, time.Time{})
 	default:
-		c.set(k, data, clock.Now().Add(lives))
+		s.set(k, data, clock.Now().Add(lives))
 	}
 	return goja.Undefined()
 }
@@ -95,7 +95,8 @@ func describe(v goja.Value) string {
 
 // getCache is getCache(id): a copy of the value, or null.
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	data := c.get(keyOf(vm, "getCache", call.Argument(0)))
+	k := keyOf(vm, "getCache", call.Argument(0))
+	data := c.storeFor(vm, k).get(k)
 	if data == nil {
 		return goja.Null()
 	}
@@ -104,5 +105,6 @@ func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // deleteCache is deleteCache(id): whether there was something to remove.
 func (c *Cache) deleteCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	return vm.Runtime().ToValue(c.remove(keyOf(vm, "deleteCache", call.Argument(0))))
+	k := keyOf(vm, "deleteCache", call.Argument(0))
+	return vm.Runtime().ToValue(c.storeFor(vm, k).remove(k))
 }

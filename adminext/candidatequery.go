@@ -1,0 +1,105 @@
+package adminext
+
+import (
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+const (
+	maxDuration      = 24 * time.Hour // of a rehearsal, and of a canary's step
+	maxShares        = 100
+	defaultMaxErrors = 0.01
+)
+
+// readTrial reads how a candidate is to be tried.
+func readTrial(rawQuery string) (*candidate.Record, error) {
+	query, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return nil, resource.Errorf(resource.BadRequest, "invalid query: write 5%%25 for 5%%, or 5")
+	}
+	rehearse, canary := query.Get("rehearse"), query.Get("canary")
+	if (rehearse == "") == (canary == "") {
+		return nil, resource.Errorf(resource.BadRequest, "either rehearse, such as 60s, or canary, such as 5%%, is required")
+	}
+	for _, pair := range [...][2]string{{"step", "canary"}, {"minRequests", "step"}, {"maxUndecided", "rehearse"}} {
+		if query.Get(pair[0]) != "" && query.Get(pair[1]) == "" {
+			return nil, resource.Errorf(resource.BadRequest, "%s has no effect without %s", pair[0], pair[1])
+		}
+	}
+	if canary != "" {
+		return readCanary(query)
+	}
+	d, err := readDuration(query, "rehearse")
+	if err != nil {
+		return nil, err
+	}
+	r := &candidate.Record{Mode: candidate.Rehearsal, Ends: time.Now().Add(d).UTC()}
+	return r, readPercentage(query, "maxUndecided", &r.MaxUndecided)
+}
+
+func readCanary(query url.Values) (*candidate.Record, error) {
+	var shares []float64
+	for text := range strings.SplitSeq(query.Get("canary"), ",") {
+		share, err := percentage(strings.TrimSpace(text))
+		switch {
+		case err != nil || share == 0:
+			return nil, resource.Errorf(resource.BadRequest, "canary must be a share of the clients such as 5%%, not %q", text)
+		case len(shares) > 0 && share <= shares[len(shares)-1], len(shares) == maxShares:
+			return nil, resource.Errorf(resource.BadRequest, "canary must list up to %d shares in ascending order, such as 5%%,25%%,100%%", maxShares)
+		}
+		shares = append(shares, share)
+	}
+	r := &candidate.Record{Mode: candidate.Canary, Share: shares[0], MaxErrors: defaultMaxErrors}
+	if err := readPercentage(query, "maxErrors", &r.MaxErrors); err != nil {
+		return nil, err
+	}
+	if query.Get("step") == "" {
+		if len(shares) > 1 {
+			return nil, resource.Errorf(resource.BadRequest, "a canary with several shares needs step, the duration of each, such as 5m")
+		}
+		return r, nil
+	}
+	step, err := readDuration(query, "step")
+	if err != nil {
+		return nil, err
+	}
+	r.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.Enough}
+	if text := query.Get("minRequests"); text != "" {
+		if r.Schedule.MinRequests, err = strconv.ParseUint(text, 10, 64); err != nil {
+			return nil, resource.Errorf(resource.BadRequest, "minRequests must be a number such as 20, not %q", text)
+		}
+	}
+	return r, nil
+}
+
+func readDuration(query url.Values, name string) (time.Duration, error) {
+	d, err := time.ParseDuration(query.Get(name))
+	if err != nil || d < time.Second || d > maxDuration {
+		return 0, resource.Errorf(resource.BadRequest, "%s must be from 1s to 24h, not %q", name, query.Get(name))
+	}
+	return d, nil
+}
+
+// readPercentage sets a value if the query has it.
+func readPercentage(query url.Values, name string, value *float64) (err error) {
+	if text := query.Get(name); text != "" {
+		if *value, err = percentage(text); err != nil {
+			return resource.Errorf(resource.BadRequest, "%s must be a percentage such as 1%%, not %q", name, text)
+		}
+	}
+	return nil
+}
+
+// percentage reads 5% or 5 as 0.05.
+func percentage(text string) (float64, error) {
+	n, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
+	if err == nil && !(n >= 0 && n <= 100) {
+		err = strconv.ErrRange
+	}
+	return n / 100, err
+}

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// abortedEvent is emitted on the node that has ended a canary because of its errors.
+const abortedEvent = "dgate.candidate_aborted"
+
+// canaryPilot decides about one running canary. Every node can stop it; only the leader advances it.
+type canaryPilot struct {
+	node    *Node
+	recent  candidate.Window
+	lastErr string // logged once
+}
+
+// steer takes the step that the counts of all nodes call for, if any.
+func (p *canaryPilot) steer(ctx context.Context, t *gateway.Trial) {
+	n, rec, now := p.node, t.Record, time.Now()
+	report := n.report(t)
+	switch reason := cmp.Or(report.Stopped, rec.TooManyErrors(report.Counts), p.recent.TooManyErrors(rec, report.Counts, now)); {
+	case reason != "":
+		t.Tally.Stop(reason) // first, because storing the abort needs a leader
+		t.Overlay.End()
+		p.abort(ctx, rec, reason, false)
+	case !n.Store.Leads():
+	case t.Outdated:
+		p.abort(ctx, rec, t.Problem.Error(), true)
+	case report.State == candidate.Running && rec.Schedule != nil && !now.Before(rec.Schedule.Due) && report.Waiting == "":
+		if err := n.Writer().Advance(ctx, rec); resource.CodeOf(err) != resource.NotFound {
+			p.failed("failed to advance the canary", err)
+		}
+	}
+}
+
+// abort ends the canary for all nodes. Of several that want to, one does it, and reports it.
+func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason string, outdated bool) {
+	n := p.node
+	first, err := n.Writer().AbortCandidate(ctx, rec.ID, reason, outdated)
+	p.failed("this node has stopped serving the canary, but cannot store the abort yet", err, zap.String("reason", reason))
+	if !first {
+		return
+	}
+	message := "the canary was aborted: its error rate is too high"
+	if outdated {
+		message = "the canary was aborted: it is out of date"
+	}
+	n.logger().Warn(message, zap.String("reason", reason), zap.String("author", rec.Author), zap.String("namespace", rec.Namespace))
+	if config := n.config(); config != nil {
+		config.events.Emit(config.ctx, abortedEvent, map[string]any{"id": rec.ID, "namespace": rec.Namespace, "author": rec.Author, "reason": reason})
+	}
+}
+
+// failed logs an error, unless it is nil or the previous one.
+func (p *canaryPilot) failed(message string, err error, fields ...zap.Field) {
+	if err != nil && err.Error() != p.lastErr {
+		p.lastErr = err.Error()
+		p.node.logger().Error(message, append(fields, zap.Error(err))...)
+	}
+}
+
+// ended counts the end of the canary. t is nil if it was removed.
+func (p *canaryPilot) ended(rec *candidate.Record, t *gateway.Trial) {
+	outcome := candidate.Aborted
+	if t == nil {
+		end, err := change.CanaryEnd(p.node.Store.DB(), rec.ID)
+		if end == nil || err != nil { // during an upgrade, the history has no canaries
+			return
+		}
+		outcome = end.Canary.Action
+	}
+	p.node.metrics.canaries.ended.WithLabelValues(rec.Namespace, outcome).Inc()
+}
+
+// canaryMetrics describe the canaries on this node.
+type canaryMetrics struct {
+	share, requests, failures *prometheus.Desc
+	ended                     *prometheus.CounterVec
+}
+
+func newCanaryMetrics(d *descs) canaryMetrics {
+	return canaryMetrics{
+		share:    d.add("canary_share", "Share of the clients that a canary serves, from 0 to 1; 0 once it is aborted.", "namespace"),
+		requests: d.add("canary_requests_total", "Requests that a canary's changes affect, by group: canary or baseline.", "namespace", "group"),
+		failures: d.add("canary_failures_total", "Failed requests among them.", "namespace", "group"),
+		ended: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: "dgate", Subsystem: "canary", Name: "ended_total", Help: "Canaries that have ended, by outcome: promoted or aborted.",
+		}, []string{"namespace", "outcome"}),
+	}
+}
+
+func (m *canaryMetrics) collect(out chan<- prometheus.Metric, table *gateway.Table) {
+	m.ended.Collect(out)
+	for _, t := range table.Trials() {
+		if t.Record.Mode != candidate.Canary {
+			continue
+		}
+		namespace, counts := t.Record.Namespace, t.Tally.Counts()
+		out <- gauge(m.share, t.Record.Share*truth(t.Runs() && !t.Tally.Stopped()), namespace)
+		for group, served := range map[string]candidate.Served{"canary": counts.Canary, "baseline": counts.Live} {
+			out <- counter(m.requests, served.Requests, namespace, group)
+			out <- counter(m.failures, served.Failures, namespace, group)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package rollout
+
+import (
+	"net/http"
+	"reflect"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// cachePolicy does not run in replays, although it decides which requests reach modules and upstreams.
+const cachePolicy = "cache"
+
+// doubt says why two replays that agree do not show that the request would be handled as before, or returns "".
+func (c *comparison) doubt(live, next *outcome, m mismatch) string {
+	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
+	cached := len(steps(c.live.Match, isCache)) > 0
+	switch {
+	case m.opaque != "":
+		return "the " + m.opaque + " varies between identical requests, and is not JSON of up to 256 KiB"
+	case live.stopped != next.stopped:
+		return "the upstream's response is not known"
+	case !c.reproduced(live.status, cached):
+		return "the replay did not reproduce the live status"
+	case !sameCaching(c.live.Match, c.next.Match) && (next.upstream != "" || len(next.steps) > 0 || next.policy == "" || cached):
+		return "the change alters the policy cache, which a rehearsal does not run"
+	case next.stopped && !c.sameResponsePath(next):
+		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
+	}
+	return ""
+}
+
+// reproduced reports whether the replay of the live table explains the status that the client got.
+func (c *comparison) reproduced(status int, cached bool) bool {
+	switch c.status {
+	case status, gateway.StatusClientClosed:
+		return true
+	case http.StatusNotModified, http.StatusPartialContent, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable:
+		return cached // it derives these from a complete response
+	}
+	return c.limited // replays have their own counters
+}
+
+// sameResponsePath reports whether the same response of the upstream would become the same response to the client.
+func (c *comparison) sameResponsePath(next *outcome) bool {
+	editsResponses := func(s resource.Step) bool {
+		spec, ok := policy.Lookup(s.Policy)
+		return !ok || spec.Traits.Phase == policy.PhaseAny || spec.Traits.Phase == policy.PhaseCORS
+	}
+	return c.live.Match.SameCode(c.next.Match) && reflect.DeepEqual(steps(c.live.Match, editsResponses), steps(c.next.Match, editsResponses)) &&
+		!(c.next.Match.RunsScripts() && c.candidate.Overlay.ChangesAny(next.Namespace, "secret", "collection", "document", "service"))
+}
+
+// sameCaching reports whether two routes have the same caches, with the same steps behind them. A step that moves from
+// one side of a cache to the other runs for other requests.
+func sameCaching(a, b gateway.Match) bool {
+	behind := func(m gateway.Match) (all []resource.Step) {
+		for _, s := range steps(m, func(resource.Step) bool { return true }) {
+			if s.Policy == cachePolicy {
+				all = append(all, s)
+			} else if len(all) > 0 {
+				all = append(all, resource.Step{Policy: s.Policy, Module: s.Module})
+			}
+		}
+		return all
+	}
+	return reflect.DeepEqual(behind(a), behind(b))
+}
+
+// steps returns the selected steps of a match, or nil.
+func steps(m gateway.Match, selected func(resource.Step) bool) []resource.Step {
+	if m.Plan == nil || m.Chain() == nil {
+		return nil
+	}
+	return slices.Collect(func(yield func(resource.Step) bool) {
+		for _, s := range m.Chain().Steps {
+			if selected(s) && !yield(s) {
+				return
+			}
+		}
+	})
+}

@@ -1,0 +1,210 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Promote makes the changes of a candidate, and removes it, in one command. It returns them with what has become
+// of each.
+func (w *Writer) Promote(ctx context.Context, id string) ([]Change, Results, error) {
+	db, err := w.catchUp(ctx)
+	if err != nil {
+		return nil, Results{}, err
+	}
+	c, err := candidateByID(db, id)
+	if err != nil {
+		return nil, Results{}, err
+	}
+	return w.promote(ctx, db, c)
+}
+
+func (w *Writer) promote(ctx context.Context, db *state.DB, c *Candidate) ([]Change, Results, error) {
+	a := w.attempt(nil)
+	a.db = db
+	if err := a.adopt(c); err != nil {
+		return nil, Results{}, err
+	}
+	if err := allowed(ctx, a.changes); err != nil {
+		return nil, Results{}, err
+	}
+	warnings, err := a.compile(ctx)
+	if err != nil {
+		return nil, Results{}, changed(err)
+	}
+	if err := CheckStrict(ctx, warnings); err != nil {
+		return nil, Results{}, err
+	}
+	results, err := a.propose(withEvent(ctx, db, c.Record, candidate.Promoted, "after "+shareOf(c.Record)), warnings)
+	switch resource.CodeOf(err) {
+	case resource.PreconditionFailed, resource.Conflict, resource.NotFound, resource.ValidationFailed, resource.InUse:
+		err = changed(err)
+	}
+	return a.changes, results, err
+}
+
+// adopt takes over what the candidate would do.
+func (a *attempt) adopt(c *Candidate) error {
+	if c.Aborted != "" {
+		return resource.Errorf(resource.Conflict, "the candidate was aborted: %s", c.Aborted)
+	}
+	ops, err := Operations(c.Record)
+	if err != nil {
+		return err
+	}
+	for _, op := range ops {
+		if op.Only {
+			a.beside = append(a.beside, op)
+			continue
+		}
+		one, err := changeOf(op)
+		if err != nil {
+			return err
+		}
+		a.ops, a.changes = append(a.ops, op), append(a.changes, one)
+	}
+	a.beside = append(a.beside, state.Delete(c.key(), state.IfVersion(c.Version)))
+	return nil
+}
+
+func changeOf(op state.Op) (Change, error) {
+	if op.Delete {
+		return Change{Key: op.Key}, nil
+	}
+	obj, err := resource.DecodeStored(resource.MustKind(op.Key.Kind), op.Data)
+	return Change{Object: obj, Increment: op.Increment}, err
+}
+
+// changed says why a candidate cannot be promoted that could be tried.
+func changed(err error) error {
+	return &resource.Error{
+		Code: resource.Conflict, Err: err,
+		Message: fmt.Sprintf("nothing was changed, because the candidate is out of date: %v; create it again", err),
+	}
+}
+
+// Advance moves a canary whose step is due to the next share of its schedule, or promotes it after the last. It does
+// nothing if the canary has been adjusted since the caller saw it as seen.
+func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) error {
+	db, err := w.catchUp(ctx)
+	if err != nil {
+		return err
+	}
+	c, err := candidateByID(db, seen.ID)
+	if err != nil || c.Aborted != "" || c.Schedule == nil || !c.Schedule.Due.Equal(seen.Schedule.Due) {
+		return err
+	}
+	ctx = state.WithOrigin(ctx, state.Origin{Author: c.Author, Source: sourceCanary})
+	share, more := c.Schedule.After(c.Share)
+	if !more {
+		_, _, err := w.promote(ctx, db, c)
+		if resource.CodeOf(err) == resource.Conflict {
+			if now, _ := candidateByID(db, c.ID); now != nil && now.Version == c.Version {
+				_, _ = w.abort(ctx, db, now, err.Error(), true) // if that fails, the next attempt ends here again
+			}
+		}
+		return err
+	}
+	c.Share, c.Schedule.Due = share, time.Now().Add(c.Schedule.Step).UTC()
+	put, err := putCandidate(c.Record, c.Version)
+	if err == nil {
+		_, err = w.commit(withEvent(ctx, db, c.Record, candidate.Adjusted, shareOf(c.Record)), put)
+	}
+	return err
+}
+
+// sourceCanary is the source in the history of what a canary does by itself.
+const sourceCanary = "canary"
+
+// EndCandidate removes a candidate.
+func (w *Writer) EndCandidate(ctx context.Context, id string) (index uint64, err error) {
+	for range maxAttempts { // a canary may advance meanwhile
+		db, err := w.catchUp(ctx)
+		if err != nil {
+			return 0, err
+		}
+		c, err := candidateByID(db, id)
+		if err != nil {
+			return 0, err
+		}
+		recorded := ctx
+		if c.Aborted == "" {
+			recorded = withEvent(ctx, db, c.Record, candidate.Aborted, "on request, at "+shareOf(c.Record))
+		}
+		if index, err = w.commit(recorded, state.Delete(c.key(), state.IfVersion(c.Version))); resource.CodeOf(err) != resource.PreconditionFailed {
+			return index, err
+		}
+	}
+	return index, resource.Errorf(resource.Conflict, "the candidate keeps changing: try again")
+}
+
+// AbortCandidate notes why a candidate has ended, and whether that is because its resources have changed. It reports
+// whether it was the first to do so.
+func (w *Writer) AbortCandidate(ctx context.Context, id, reason string, outdated bool) (first bool, err error) {
+	db := w.Store.DB()
+	c, err := candidateByID(db, id)
+	if resource.CodeOf(err) == resource.NotFound {
+		return false, nil
+	}
+	if err != nil || c.Aborted != "" {
+		return false, err
+	}
+	return w.abort(state.WithOrigin(ctx, state.Origin{Source: sourceCanary}), db, c, reason, outdated)
+}
+
+func (w *Writer) abort(ctx context.Context, db *state.DB, c *Candidate, reason string, outdated bool) (first bool, err error) {
+	c.Aborted, c.Outdated = reason, outdated
+	put, err := putCandidate(c.Record, c.Version)
+	if err != nil {
+		return false, err
+	}
+	outcome, err := w.Store.Propose(withEvent(ctx, db, c.Record, candidate.Aborted, reason), put)
+	if err == nil && resource.CodeOf(outcome.Err) != resource.PreconditionFailed {
+		err = outcome.Err
+	}
+	return err == nil && outcome.Err == nil, err
+}
+
+// canaryUsing returns a resource of a running canary that needs a secret, or nil.
+func canaryUsing(db *state.DB, secret resource.Key) (resource.PolicyHolder, error) {
+	all, err := StoredCandidates(db)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range all {
+		if c.Mode != candidate.Canary || c.Aborted != "" || !c.Overlaps(secret.Namespace) {
+			continue
+		}
+		ops, err := Operations(c.Record)
+		if err != nil {
+			return nil, err
+		}
+		for _, op := range ops {
+			if op.Only || !resource.MustKind(op.Key.Kind).Routed {
+				continue
+			}
+			one, err := changeOf(op)
+			if err != nil {
+				return nil, err
+			}
+			if holder, ok := one.Object.(resource.PolicyHolder); ok && needsSecret(holder, secret) {
+				return holder, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+func needsSecret(holder resource.PolicyHolder, secret resource.Key) bool {
+	for _, use := range resource.SecretUses(holder) {
+		if use.Secret == secret {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,279 @@
+package change
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Try stores changes as the candidate c, after the checks that [Writer.Apply] makes. They are made by
+// [Writer.Promote], if what they were checked against is still the same then. When it returns without error, this
+// node tries the candidate. It sets the ID, the namespace, the beginning and the changes of c. If c is a canary with
+// the changes of one that is running, that one continues with the settings of c.
+func (w *Writer) Try(ctx context.Context, c *candidate.Record, changes ...Change) (results Results, err error) {
+	if len(changes) >= state.MaxOps {
+		return results, resource.Errorf(resource.TooLarge, "a candidate must have fewer than %d resources", state.MaxOps)
+	}
+	if _, err := w.catchUp(ctx); err != nil { // or it could be out of date from the start
+		return results, err
+	}
+	err = w.attempts(ctx, changes, func(a *attempt) error {
+		results, err = a.try(ctx, c)
+		return err
+	})
+	return results, err
+}
+
+func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error) {
+	warnings, err := a.look(ctx)
+	if err != nil {
+		return Results{}, err
+	}
+	others, err := StoredCandidates(a.db)
+	if err != nil {
+		return Results{}, err
+	}
+	if err := a.fillSecrets(a.writer.resealed(ctx, others)); err != nil {
+		return Results{}, err
+	}
+	if err := a.found.err(); err != nil {
+		return Results{}, err
+	}
+	if err := a.pin(c); err != nil {
+		return Results{}, err
+	}
+	if err := a.setScope(ctx, c); err != nil {
+		return Results{}, err
+	}
+	unwritable := canaryWarnings(c)
+	if err := CheckStrict(ctx, unwritable); err != nil {
+		return Results{}, err
+	}
+	ops, action, err := a.place(c, others)
+	if err != nil {
+		return Results{}, err
+	}
+	a.agreed, a.kept = true, true // try again if another candidate has changed meanwhile
+	index, err := a.writer.commit(withEvent(ctx, a.db, c, action, shareOf(c)), ops...)
+	return Results{Index: index, Warnings: append(warnings, unwritable...)}, err
+}
+
+// resealed is [Writer.sealed], but reuses the ciphertext of a running canary, so that equal changes are equal bytes.
+func (w *Writer) resealed(ctx context.Context, others []*Candidate) sealing {
+	known := map[place]string{}
+	for _, other := range others {
+		ops, err := Operations(other.Record)
+		if err != nil || other.Mode != candidate.Canary || other.Aborted != "" {
+			continue
+		}
+		for _, op := range ops {
+			if op.Key.Kind != "secret" && op.Key.Kind != "domain" || op.Only || op.Delete {
+				continue
+			}
+			if c, err := changeOf(op); err == nil {
+				for _, f := range resource.SecretFields(c.Object) {
+					known[place{op.Key, f.Name}] = *f.Value
+				}
+			}
+		}
+	}
+	seal := w.sealed(ctx)
+	return func(key resource.Key, field, old, plain string) (string, error) {
+		if text := known[place{key, field}]; !w.sealedAlready(key, field, old, plain) && w.sealedAlready(key, field, text, plain) {
+			return text, nil
+		}
+		return seal(key, field, old, plain)
+	}
+}
+
+// pin makes the operations ones for what is stored now, and notes what they would do.
+func (a *attempt) pin(c *candidate.Record) error {
+	c.Changes = nil
+	err := a.db.View(func(r *state.Reader) error {
+		for i, op := range a.ops {
+			p, err := planned(r, op)
+			if err != nil {
+				return err
+			}
+			cond := state.IfVersion(p.Version)
+			if !p.Changed {
+				a.ops[i] = state.Require(op.Key, cond)
+				continue
+			}
+			a.ops[i].If = cond
+			c.Changes = append(c.Changes, describe(op, p.Created))
+		}
+		return nil
+	})
+	if err == nil && len(c.Changes) == 0 {
+		return resource.Errorf(resource.BadRequest, "the candidate has no changes")
+	}
+	return err
+}
+
+func describe(op state.Op, created bool) candidate.Change {
+	one := candidate.Change{Kind: op.Key.Kind, Key: op.Key.Fields(), Action: "changed"}
+	switch {
+	case op.Delete:
+		one.Action = "deleted"
+	case created:
+		one.Action = "created"
+	}
+	return one
+}
+
+// setScope sets the namespace of c, and checks that the caller may test changes there.
+func (a *attempt) setScope(ctx context.Context, c *candidate.Record) error {
+	namespace, why, err := a.scope()
+	if err != nil {
+		return err
+	}
+	c.Namespace = namespace
+	if err := allowed(ctx, []Change{{Key: CandidateKey(namespace)}}); err != nil && why != "" {
+		return fmt.Errorf("the candidate would cover all namespaces, because %s: %w", why, err)
+	} else if err != nil {
+		return err
+	}
+	return nil
+}
+
+// scope returns the only namespace whose requests the operations can affect, or else why there is none.
+func (a *attempt) scope() (namespace, why string, err error) {
+	if a.db.UsedLevel() < state.LevelRollouts {
+		return "", "not all nodes are upgraded", nil
+	}
+	private := map[resource.Key]bool{}
+	for _, op := range a.ops {
+		if op.Only {
+			continue
+		}
+		in := op.Key.Namespace
+		if op.Key.Kind == "namespace" && !op.Delete && op.If.Mode == state.AtVersion {
+			in = op.Key.Name
+		}
+		switch {
+		case in == "" || op.Key.Kind == "domain":
+			return "", "it changes " + op.Key.String(), nil
+		case namespace != "" && in != namespace:
+			return "", "it changes several of them", nil
+		}
+		namespace = in
+		collection := op.Key
+		if op.Key.Kind == "document" {
+			collection = collectionOf(op.Key)
+		}
+		if collection.Kind != "collection" || private[collection] {
+			continue
+		}
+		if public, err := a.isPublic(collection); public || err != nil {
+			return "", "they can read the public " + collection.String(), err
+		}
+		private[collection] = true
+	}
+	return namespace, "", nil
+}
+
+// isPublic reports whether other namespaces can read a collection before or after the changes.
+func (a *attempt) isPublic(key resource.Key) (bool, error) {
+	before, _, err := state.Load[*resource.Collection](a.db, key)
+	if err != nil {
+		return false, err
+	}
+	after, err := a.collection(key)
+	if err != nil {
+		return false, err
+	}
+	isPublic := func(c *resource.Collection) bool { return c != nil && c.Visibility == resource.Public }
+	return isPublic(before) || isPublic(after.collection), nil
+}
+
+// canaryWarnings names the collections that the modules of a canary cannot write to.
+func canaryWarnings(c *candidate.Record) (warnings []string) {
+	for _, one := range c.Changes {
+		if c.Mode == candidate.Canary && one.Kind == "collection" && one.Action == "created" {
+			warnings = append(warnings, fmt.Sprintf("collection %s: writes to it fail until the canary is promoted; apply it first if modules write there", one.Key["name"]))
+		}
+	}
+	return warnings
+}
+
+// place completes c, and returns the operations that store it and remove the finished candidates that it replaces.
+func (a *attempt) place(c *candidate.Record, others []*Candidate) (ops []state.Op, action string, err error) {
+	now := time.Now().UTC()
+	c.ID, c.Began, action = rand.Text(), now, candidate.Started
+	if c.Mode == candidate.Canary && a.db.UsedLevel() >= state.LevelRollouts {
+		c.Seed = seedOf(a.ops)
+	}
+	if c.Schedule != nil {
+		c.Schedule.Due = now.Add(c.Schedule.Step)
+	}
+	if c.Command, err = (&state.Command{Ops: a.ops, Time: now}).Encode(); err != nil {
+		return nil, "", err
+	}
+	var version uint64
+	for _, other := range others {
+		switch {
+		case !other.Overlaps(c.Namespace):
+			continue
+		case !other.Over(now) && !a.continues(c, other):
+			return nil, "", resource.Errorf(resource.Conflict, "another candidate is active%s in %s, since %s: promote or abort it first",
+				by(other.Author), candidate.Scope(other.Namespace), other.Began.Format(time.RFC3339))
+		case !other.Over(now):
+			c.ID, c.Namespace, c.Seed, c.Began, c.Command, c.Changes = other.ID, other.Namespace, other.Seed, other.Began, other.Command, other.Changes
+			action = candidate.Adjusted
+		}
+		if other.Namespace == c.Namespace {
+			version = other.Version
+		} else if other.Author == c.Author {
+			ops = append(ops, state.Delete(other.key(), state.IfVersion(other.Version)))
+		}
+	}
+	put, err := putCandidate(c, version)
+	return append(ops, put), action, err
+}
+
+// continues reports whether c has the changes of a running canary.
+func (a *attempt) continues(c *candidate.Record, running *Candidate) bool {
+	theirs, err := Operations(running.Record)
+	if err != nil || c.Mode != candidate.Canary || running.Mode != candidate.Canary || running.Namespace != c.Namespace {
+		return false
+	}
+	return slices.EqualFunc(sortedChanges(a.ops), sortedChanges(theirs), func(x, y state.Op) bool {
+		return x.Key == y.Key && x.If == y.If && x.Delete == y.Delete && bytes.Equal(x.Data, y.Data)
+	})
+}
+
+// sortedChanges returns the operations that change something, in the order of their keys.
+func sortedChanges(ops []state.Op) []state.Op {
+	ops = slices.DeleteFunc(slices.Clone(ops), func(op state.Op) bool { return op.Only })
+	slices.SortFunc(ops, func(x, y state.Op) int {
+		return slices.Compare([]string{x.Key.Kind, x.Key.Namespace, x.Key.Name}, []string{y.Key.Kind, y.Key.Namespace, y.Key.Name})
+	})
+	return ops
+}
+
+// seedOf depends on the versions that the operations replace. A canary that is started again keeps its clients, and
+// that of the next change gets others.
+func seedOf(ops []state.Op) string {
+	h := sha256.New()
+	for _, op := range sortedChanges(ops) {
+		fmt.Fprintln(h, op.Key.Kind, op.Key.Namespace, op.Key.Name, op.If.Version)
+	}
+	return fmt.Sprintf("%.12x", h.Sum(nil))
+}
+
+// by names an author, if there is one.
+func by(author string) string {
+	if author == "" {
+		return ""
+	}
+	return " by " + author
+}

@@ -1,0 +1,185 @@
+package change
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Overlay indexes the changes of a candidate for requests, which read secrets, consumers, keys, collections and
+// documents from the store and not from the routing table.
+type Overlay struct {
+	began     time.Time
+	changes   map[resource.Key]overlaid
+	hashes    map[keyHash]resource.Key        // the API keys that it stores
+	documents map[resource.Key][]resource.Key // by collection
+	kinds     map[resource.Key]bool           // kinds and namespaces, without names
+	ended     atomic.Bool
+}
+
+type overlaid struct {
+	state.Op
+	position int // in the Changes of the record
+}
+
+type keyHash struct{ namespace, hash string }
+
+// NewOverlay indexes the operations of a candidate that began at the given time.
+func NewOverlay(ops []state.Op, began time.Time) (*Overlay, error) {
+	o := &Overlay{
+		began: began, changes: map[resource.Key]overlaid{}, hashes: map[keyHash]resource.Key{},
+		documents: map[resource.Key][]resource.Key{}, kinds: map[resource.Key]bool{},
+	}
+	for _, op := range ops {
+		if op.Only {
+			continue
+		}
+		o.changes[op.Key] = overlaid{op, len(o.changes)}
+		o.kinds[resource.Key{Kind: op.Key.Kind, Namespace: op.Key.Namespace}], o.kinds[resource.Key{Kind: op.Key.Kind}] = true, true
+		if op.Key.Kind == "document" {
+			o.documents[collectionOf(op.Key)] = append(o.documents[collectionOf(op.Key)], op.Key)
+		}
+		if op.Key.Kind == "key" && !op.Delete {
+			obj, err := resource.DecodeStored(resource.MustKind("key"), op.Data)
+			if err != nil {
+				return nil, err
+			}
+			o.hashes[keyHash{op.Key.Namespace, obj.(*resource.APIKey).Hash}] = op.Key
+		}
+	}
+	return o, nil
+}
+
+// collectionOf returns the collection of a document.
+func collectionOf(document resource.Key) resource.Key {
+	return resource.MustKind("collection").KeyOf(document.Namespace, document.Fields()["collection"])
+}
+
+// Changes reports whether the candidate changes a resource.
+func (o *Overlay) Changes(key resource.Key) bool {
+	_, ok := o.changes[key]
+	return ok
+}
+
+// Deletes reports whether it deletes a resource.
+func (o *Overlay) Deletes(key resource.Key) bool { return o.changes[key].Delete }
+
+// ChangesAny reports whether it changes a resource of one of the kinds in a namespace, or in any if that is empty.
+func (o *Overlay) ChangesAny(namespace string, kinds ...string) bool {
+	return slices.ContainsFunc(kinds, func(kind string) bool { return o.kinds[resource.Key{Kind: kind, Namespace: namespace}] })
+}
+
+// End makes the open requests of a canary read the store again, so that its keys do not outlive it.
+func (o *Overlay) End() { o.ended.Store(true) }
+
+// ViewMode says whether a request sees the changes of a candidate.
+type ViewMode int
+
+// The modes of a [View].
+const (
+	Baseline ViewMode = iota // it does not
+	InCanary                 // until the canary ends
+	InReplay                 // it does
+)
+
+// View is how one request reads the store while there is a candidate. It records which changes the request depends on.
+// A nil View reads the store.
+type View struct {
+	overlay *Overlay
+	mode    ViewMode
+
+	mu   sync.Mutex
+	used map[int]bool
+}
+
+// View returns a new view.
+func (o *Overlay) View(mode ViewMode) *View { return &View{overlay: o, mode: mode} }
+
+type viewKey struct{}
+
+// With returns a context that has the view.
+func (v *View) With(ctx context.Context) context.Context { return context.WithValue(ctx, viewKey{}, v) }
+
+// ViewOf returns the view of a request, or nil.
+func ViewOf(ctx context.Context) *View {
+	v, _ := ctx.Value(viewKey{}).(*View)
+	return v
+}
+
+// Applies reports whether the request sees the changes.
+func (v *View) Applies() bool {
+	return v != nil && (v.mode == InReplay || v.mode == InCanary && !v.overlay.ended.Load())
+}
+
+// Use notes that the request depends on some resources, and reports whether the candidate changes one of them.
+func (v *View) Use(keys ...resource.Key) (changed bool) {
+	if v == nil {
+		return false
+	}
+	for _, key := range keys {
+		c, ok := v.overlay.changes[key]
+		if !ok {
+			continue
+		}
+		v.mu.Lock()
+		if v.used == nil {
+			v.used = map[int]bool{}
+		}
+		v.used[c.position], changed = true, true
+		v.mu.Unlock()
+	}
+	return changed
+}
+
+// Used returns the positions of those changes in the candidate's record.
+func (v *View) Used() []int {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return slices.Collect(maps.Keys(v.used))
+}
+
+// Documents returns the documents of a collection that the candidate changes.
+func (v *View) Documents(collection resource.Key) []resource.Key {
+	if v == nil {
+		return nil
+	}
+	return v.overlay.documents[collection]
+}
+
+// Key returns the API key with a hash, if the candidate stores one.
+func (v *View) Key(namespace, hash string) (key resource.Key, ok bool) {
+	key, ok = v.overlay.hashes[keyHash{namespace, hash}]
+	return key, ok
+}
+
+// Get reads a resource. A change of the store since the candidate began wins, so a revoked key stays revoked.
+func (v *View) Get(r *state.Reader, key resource.Key) (state.Record, bool, error) {
+	stored, found, err := r.Get(key)
+	if err != nil || !v.Use(key) || !v.Applies() {
+		return stored, found, err
+	}
+	op := v.overlay.changes[key]
+	switch {
+	case stored.Version != op.If.Version:
+		return stored, found, nil
+	case op.Delete, !op.Expires.IsZero() && op.Expires.Before(time.Now()):
+		return state.Record{}, false, nil
+	}
+	rec := state.Record{Key: key, Data: op.Data, CreatedAt: v.overlay.began, UpdatedAt: v.overlay.began, Version: stored.Version}
+	if found {
+		rec.CreatedAt = stored.CreatedAt
+	}
+	if op.Increment != nil {
+		if found {
+			rec.Data = stored.Data
+		}
+		rec.Data, err = op.Increment.AddTo(rec.Data)
+	}
+	return rec, err == nil, err
+}

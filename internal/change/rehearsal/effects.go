@@ -1,0 +1,75 @@
+package rehearsal
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Start is the state in which a live request began. Its replays read that state, so they see neither its own writes nor
+// later ones.
+type Start struct {
+	// Index is the last log entry that the node had applied.
+	Index uint64
+	// Time is when the request began.
+	Time time.Time
+
+	values sync.Map
+}
+
+// StartKey is the context key of the [Start] of a live request that may be replayed.
+type StartKey struct{}
+
+// With returns the context for the live request.
+func (s *Start) With(ctx context.Context) context.Context {
+	return context.WithValue(ctx, StartKey{}, s)
+}
+
+// Saw records a value outside the store before the live request reads or changes it. The first one for a key counts.
+func (s *Start) Saw(key any, value []byte) { s.values.LoadOrStore(key, value) }
+
+// Seen returns what [Start.Saw] has recorded.
+func (s *Start) Seen(key any) (value []byte, ok bool) {
+	v, ok := s.values.Load(key)
+	value, _ = v.([]byte)
+	return value, ok
+}
+
+// Effect is something that a replay would have written.
+type Effect struct {
+	// Kind names it in reports, as in "document writes".
+	Kind string
+	// Target orders the effects of one kind, which may be concurrent.
+	Target string
+	// Value is compared as JSON.
+	Value any
+}
+
+// Did records an effect.
+func (r *Run) Did(e Effect) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.effects = append(r.effects, e)
+}
+
+// Effects returns those that were recorded.
+func (r *Run) Effects() []Effect {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return append([]Effect(nil), r.effects...)
+}
+
+// Local returns the run's value of type T, which is zero at first. Host modules keep the run's own writes there.
+func Local[T any](r *Run) *T {
+	value, _ := r.locals.LoadOrStore((*T)(nil), new(T))
+	return value.(*T)
+}
+
+// Expiry describes an expiry time in an [Effect]. One of its two values is stable between replays, whether the script
+// computes the time from the clock or not.
+func Expiry(t time.Time) any {
+	if t.IsZero() {
+		return nil
+	}
+	return []int64{t.UnixNano(), int64(time.Until(t).Round(time.Second) / time.Second)}
+}

@@ -1,0 +1,124 @@
+package moduledata
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// reader reads the store as one request sees it: with the changes of a candidate, and in a replay as it was when the
+// live request began, plus the replay's own writes.
+type reader struct {
+	stored *state.Reader
+	db     *state.DB
+	view   *change.View   // or nil
+	run    *rehearsal.Run // or nil
+}
+
+// get reads a record. A key that cannot exist is not looked up.
+func (r reader) get(key resource.Key) (state.Record, bool, error) {
+	if resource.MustKind(key.Kind).CheckKey(key) != nil {
+		return state.Record{}, false, nil
+	}
+	rec, found, err := r.view.Get(r.stored, key)
+	if r.run == nil || err != nil || key.Kind == "secret" {
+		return rec, found, err
+	}
+	if other, ok := r.replayed(func(k resource.Key) bool { return k == key })[key]; other != nil {
+		return *other, true, nil
+	} else if ok {
+		return state.Record{}, false, nil
+	}
+	return rec, found, nil
+}
+
+// replayed returns the selected records that a replay sees differently from the store, with nil for absent ones.
+func (r reader) replayed(selected func(resource.Key) bool) map[resource.Key]*state.Record {
+	records, ok := r.db.Rewind(r.run.Start.Index, selected)
+	if !ok {
+		r.run.Undecided("too many documents have changed since the request began")
+		records = map[resource.Key]*state.Record{}
+	}
+	for key, rec := range writesOf(r.run).all {
+		if selected(key) {
+			records[key] = rec
+		}
+	}
+	return records
+}
+
+// page lists the documents of a collection by id, without the first offset ones.
+func (r reader) page(ctx context.Context, collection resource.Key, offset int) iter.Seq2[state.Record, error] {
+	prefix := resource.InThatCollection(collection.Name)
+	patches, err := r.patches(collection, prefix)
+	if len(patches) == 0 && err == nil {
+		return r.stored.Page(ctx, "document", collection.Namespace, prefix, offset)
+	}
+	keys := slices.SortedFunc(maps.Keys(patches), func(a, b resource.Key) int { return strings.Compare(a.Name, b.Name) })
+	return func(yield func(state.Record, error) bool) {
+		emit := func(rec *state.Record) bool {
+			if rec == nil {
+				return true
+			}
+			offset--
+			return offset >= 0 || yield(*rec, nil)
+		}
+		if err != nil {
+			yield(state.Record{}, err)
+			return
+		}
+		for rec, err := range r.stored.Page(ctx, "document", collection.Namespace, prefix, 0) {
+			if err != nil {
+				yield(rec, err)
+				return
+			}
+			for ; len(keys) > 0 && keys[0].Name <= rec.Key.Name; keys = keys[1:] {
+				if !emit(patches[keys[0]]) {
+					return
+				}
+			}
+			if _, patched := patches[rec.Key]; !patched && !emit(&rec) {
+				return
+			}
+		}
+		for _, key := range keys {
+			if !emit(patches[key]) {
+				return
+			}
+		}
+	}
+}
+
+// patches returns the documents of a collection that the request sees differently from the store.
+func (r reader) patches(collection resource.Key, prefix string) (patches map[resource.Key]*state.Record, err error) {
+	changed := r.view.Documents(collection)
+	if r.view.Use(changed...); !r.view.Applies() {
+		changed = nil
+	}
+	if len(changed) == 0 && r.run == nil {
+		return nil, nil
+	}
+	patches = map[resource.Key]*state.Record{}
+	for _, key := range changed {
+		rec, found, err := r.view.Get(r.stored, key)
+		if err != nil {
+			return nil, err
+		}
+		if patches[key] = nil; found {
+			patches[key] = &rec
+		}
+	}
+	if r.run != nil {
+		maps.Copy(patches, r.replayed(func(k resource.Key) bool {
+			return k.Kind == "document" && k.Namespace == collection.Namespace && strings.HasPrefix(k.Name, prefix)
+		}))
+	}
+	return patches, nil
+}

@@ -1,0 +1,133 @@
+package moduledata
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// replayWrites are the documents that a replay has written. They go nowhere else.
+type replayWrites struct {
+	changing sync.Mutex // held for a whole write
+	records  sync.Map   // *state.Record by resource.Key; nil if deleted
+}
+
+func writesOf(run *rehearsal.Run) *replayWrites { return rehearsal.Local[replayWrites](run) }
+
+func (w *replayWrites) all(yield func(resource.Key, *state.Record) bool) {
+	w.records.Range(func(key, rec any) bool { return yield(key.(resource.Key), rec.(*state.Record)) })
+}
+
+// errReplay is what a replay gets for a write that it cannot simulate.
+var errReplay = errors.New("a rehearsal does not change collections")
+
+// checkNoReplay rejects the change of a collection in a replay.
+func checkNoReplay(ctx context.Context, collection resource.Key) error {
+	change.ViewOf(ctx).Use(collection)
+	if run := rehearsal.Of(ctx); run != nil {
+		run.Undecided("a module changes a collection")
+		return errReplay
+	}
+	return nil
+}
+
+// simulate makes all of some document changes, or none, in the state of a replay. The errors have the codes of real ones.
+func (d *Data) simulate(ctx context.Context, run *rehearsal.Run, changes []change.Change) ([]*resource.Document, error) {
+	writes := writesOf(run)
+	writes.changing.Lock()
+	defer writes.changing.Unlock()
+	after := make([]*state.Record, len(changes))
+	err := d.view(ctx, func(r reader) (err error) {
+		for i, c := range changes {
+			if after[i], err = r.simulate(c); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	docs := make([]*resource.Document, len(changes))
+	for i, c := range changes {
+		writes.records.Store(c.Key, after[i])
+		effect := map[string]any{"document": c.Key.Name}
+		if after[i] != nil {
+			if docs[i], err = decode[*resource.Document](*after[i]); err != nil {
+				return nil, err
+			}
+			effect["data"], effect["expiry"] = json.RawMessage(bytes.Clone(docs[i].Data)), rehearsal.Expiry(docs[i].Expires())
+		}
+		run.Did(rehearsal.Effect{Kind: "document writes", Target: c.Key.Name, Value: effect})
+	}
+	return docs, nil
+}
+
+// simulate returns what a change leaves of a document, or nil.
+func (r reader) simulate(c change.Change) (*state.Record, error) {
+	before, found, err := r.get(c.Key)
+	switch {
+	case err != nil:
+		return nil, err
+	case c.If.Mode == state.Absent && found, c.If.Mode == state.AtVersion && (!found || before.Version != c.If.Version):
+		return nil, resource.Errorf(resource.PreconditionFailed, "document %s is at version %d, not %d", c.Key.Name, before.Version, c.If.Version)
+	case c.Object == nil && !found:
+		return nil, resource.Errorf(resource.NotFound, "document not found: %s", c.Key.Name)
+	case c.Object == nil:
+		return nil, nil
+	}
+	doc := c.Object.(*resource.Document)
+	if err := doc.Validate(); err != nil {
+		return nil, resource.ValidationError(err)
+	}
+	now := r.run.Start.Time.UTC()
+	rec := &state.Record{Key: c.Key, CreatedAt: now, UpdatedAt: now, Version: max(before.Version, r.run.Start.Index) + 1}
+	if rec.Data, err = resource.Encode(doc); err != nil {
+		return nil, err
+	}
+	if found {
+		rec.CreatedAt = before.CreatedAt
+	}
+	if c.Increment != nil {
+		if found {
+			rec.Data = before.Data
+		}
+		if rec.Data, err = c.Increment.AddTo(rec.Data); err != nil {
+			return nil, resource.ValidationError(err)
+		}
+	}
+	if found && bytes.Equal(rec.Data, before.Data) {
+		rec = &before
+	}
+	return rec, r.checkSchema(*rec)
+}
+
+// checkSchema checks a document against its collection.
+func (r reader) checkSchema(rec state.Record) error {
+	doc, err := decode[*resource.Document](rec)
+	if err != nil {
+		return err
+	}
+	stored, found, err := r.get(collectionKey(doc.Namespace, doc.Collection))
+	if err != nil {
+		return err
+	}
+	if !found {
+		return resource.Errorf(resource.ValidationFailed, "collection not found: %s", doc.Collection)
+	}
+	collection, err := decode[*resource.Collection](stored)
+	if err != nil {
+		return err
+	}
+	if err := collection.Check(doc); err != nil {
+		return resource.ValidationError(err)
+	}
+	return nil
+}

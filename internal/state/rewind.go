@@ -1,0 +1,101 @@
+package state
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// maxRewindBytes bounds the memory for previous values. The oldest ones are dropped first.
+const maxRewindBytes = 32 << 20
+
+// rewindLog holds the previous values of documents and collections, so that a rehearsal can read the state in which
+// a request began. It is local to the node, and empty outside of rehearsals.
+type rewindLog struct {
+	mu      sync.Mutex
+	until   time.Time // zero if nothing is kept
+	floor   uint64    // the changes after this index are complete
+	entries []rewindEntry
+	size    int
+}
+
+// rewindEntry is the value of a resource before the log entry index.
+type rewindEntry struct {
+	index  uint64
+	key    resource.Key
+	record *Record // nil if it did not exist
+}
+
+func (e rewindEntry) size() int {
+	const overhead = 256
+	if e.record == nil {
+		return overhead + len(e.key.Name)
+	}
+	return overhead + len(e.key.Name) + len(e.record.Data)
+}
+
+// AllowRewind makes [DB.Rewind] work from the current index on, for commands made up to the given time. The zero time
+// ends that.
+func (db *DB) AllowRewind(until time.Time) {
+	db.applying.Lock()
+	defer db.applying.Unlock()
+	l := &db.rewind
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if until.IsZero() || l.until.IsZero() {
+		l.floor, l.entries, l.size = db.Applied(), nil, 0
+	}
+	l.until = until
+}
+
+// note keeps what a plan replaces. It is called before the transaction commits, so the log covers whatever a reader
+// has seen.
+func (l *rewindLog) note(index uint64, p *plan) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.until.IsZero() {
+		return
+	}
+	if p.now.After(l.until) {
+		l.until, l.entries, l.size = time.Time{}, nil, 0
+		return
+	}
+	for _, e := range p.order {
+		if e.key.Kind != "document" && e.key.Kind != "collection" || !e.changed() {
+			continue
+		}
+		entry := rewindEntry{index: index, key: e.key}
+		if e.old != nil && !e.old.expired(p.now) {
+			entry.record = new(e.old.record(e.key))
+		}
+		l.entries, l.size = append(l.entries, entry), l.size+entry.size()
+	}
+	for l.size > maxRewindBytes {
+		l.floor, l.size = l.entries[0].index, l.size-l.entries[0].size()
+		l.entries[0] = rewindEntry{}
+		l.entries = l.entries[1:]
+	}
+}
+
+// Rewind returns the values at index of the selected documents and collections that have changed since; nil for those
+// that did not exist. Call it after opening the view that it corrects. It returns false if they are no longer known.
+func (db *DB) Rewind(index uint64, selected func(resource.Key) bool) (map[resource.Key]*Record, bool) {
+	l := &db.rewind
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.until.IsZero() || index < l.floor {
+		return nil, false
+	}
+	values := map[resource.Key]*Record{}
+	for _, e := range slices.Backward(l.entries) {
+		if e.index <= index {
+			break
+		}
+		if selected(e.key) {
+			values[e.key] = e.record
+		}
+	}
+	return values, true
+}

@@ -1,0 +1,68 @@
+package state_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Rewind returns the value at an index, or says that it no longer knows it.
+func TestRewind(t *testing.T) {
+	store := changetest.New(t)
+	db := store.DB()
+	put := func(obj resource.Object) (index uint64) {
+		t.Helper()
+		op, err := state.Put(obj, state.Condition{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		outcome := store.Apply(state.Command{Ops: []state.Op{op}})
+		if outcome.Err != nil {
+			t.Fatal(outcome.Err)
+		}
+		return outcome.Index
+	}
+	doc := func(data string) *resource.Document {
+		return &resource.Document{ID: "d", Collection: "c", Namespace: "default", Data: fmt.Appendf(nil, "%q", data)}
+	}
+	at := func(index uint64) string {
+		values, ok := db.Rewind(index, func(key resource.Key) bool { return key.Kind == "document" })
+		switch rec, changed := values[doc("").Key()]; {
+		case !ok:
+			return "unknown"
+		case !changed:
+			return "current"
+		case rec == nil:
+			return "absent"
+		default:
+			return string(rec.Data)
+		}
+	}
+	created := put(&resource.Collection{Name: "c", Namespace: "default"})
+	if got := at(created); got != "unknown" {
+		t.Errorf("without a rehearsal: %s", got)
+	}
+	db.AllowRewind(time.Now().Add(time.Hour))
+	first, second, third := put(doc("one")), put(doc("two")), put(doc("three"))
+	for index, want := range map[uint64]string{created - 1: "unknown", created: "absent", first: "one", second: "two", third: "current"} {
+		if got := at(index); !strings.Contains(got, want) {
+			t.Errorf("at %d: %s, want %s", index, got, want)
+		}
+	}
+	var last uint64
+	for i := range 80 { // more than it keeps
+		last = put(doc(fmt.Sprint(i, strings.Repeat("x", 500_000))))
+	}
+	if at(third) != "unknown" || at(last) != "current" {
+		t.Error("the log is not bounded")
+	}
+	db.AllowRewind(time.Now().Add(-time.Second))
+	if put(doc("late")); at(last) != "unknown" {
+		t.Error("the log outlives the rehearsal")
+	}
+}

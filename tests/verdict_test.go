@@ -1,0 +1,177 @@
+package tests
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// outcomeOf summarizes a rehearsal that is still running: its first finding, its reasons for undecided requests, or
+// what it would conclude at its end.
+func outcomeOf(r *candidate.Report) string {
+	for why := range r.Undecided {
+		return "undecided: " + why
+	}
+	switch {
+	case len(r.Findings) > 0:
+		return r.Findings[0].Text
+	case len(r.Doubts) == 1:
+		return candidate.Unchanged
+	}
+	return strings.Join(r.Doubts[1:], "; ")
+}
+
+// A rehearsal compares all that a module does, from the state in which the live request began.
+func TestRehearsalOfState(t *testing.T) {
+	t.Parallel()
+	const code = `import { addDocument, getDocument } from "dgate/state";
+		import { getCache, setCache } from "dgate/storage";
+		import { take } from "dgate/limit";
+		export const requestHandler = async (ctx) => {
+			const id = ctx.request().path, collection = "users";
+			if (await getDocument(id, collection) || getCache(id)) return new Response("taken", { status: 409 });
+			take(id, 100, "1m");
+			setCache(id, "seen", { ttl: 3600 });
+			await addDocument({ id, collection, data: { plan: "free", at: Date.now(), token: crypto.randomUUID() } }, { ifVersion: 0 });
+			ctx.waitUntil(addDocument({ id: "log" + id, collection, data: "signed up" }));
+			return Response.json({ user: { id: crypto.randomUUID(), role: "member" } });
+		};`
+	g := startGateway(t, withLimits("cpu 10s"))
+	g.put("collection", "users", fields{})
+	for i, tt := range []struct{ before, after, want string }{
+		{`"free"`, `"fr" + "ee"`, candidate.Unchanged},
+		{`"free"`, `ctx.misspelled()`, "200 → 500, route r1, error at r1.ts:"},
+		{`"free"`, `"gold"`, "route r2, differs in document writes"},
+		{`"signed up"`, `"left"`, "route r3, differs in document writes"},
+		{`"seen"`, `"other"`, "route r4, differs in dgate/storage writes"},
+		{`3600`, `60`, "route r5, differs in dgate/storage writes"},
+		{`100, "1m"`, `50, "1m"`, "route r6, differs in dgate/limit calls"},
+		{`"member"`, `"admin"`, "route r7, differs in response body"},
+	} {
+		name := fmt.Sprint("r", i)
+		g.route(name, "", code, fields{"stripPath": false})
+		r := g.rehearsed(operation{Kind: "module", Put: fields{"name": name, "payload": []byte(strings.Replace(code, tt.before, tt.after, 1))}}, name)
+		if got := outcomeOf(r); !strings.HasPrefix(got, tt.want) || len(r.Untested) > 0 {
+			t.Errorf("%s for %s: %s, untested %v; want %s", tt.after, tt.before, got, r.Untested, tt.want)
+		}
+		if ignored := "route r0: some values in document writes"; i == 0 && !slices.Contains(r.Ignored, ignored) {
+			t.Errorf("the report does not say %q: %v", ignored, r.Ignored)
+		}
+	}
+	g.put("collection", "others", fields{})
+	stricter := operation{Kind: "collection", Put: fields{"name": "others", "schema": fields{"type": "object"}}}
+	g.route("typed", "", `import { getCollection } from "dgate/state";
+		export const requestHandler = async () => Response.json((await getCollection("others")).schema ?? null);`, nil)
+	if got := outcomeOf(g.rehearsed(stricter, "typed")); got != "route typed, differs in response body" {
+		t.Errorf("a changed collection: %s", got)
+	}
+}
+
+// What a rehearsal cannot see makes it inconclusive.
+func TestRehearsalDoubts(t *testing.T) {
+	t.Parallel()
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g := startGateway(t, withLimits("cpu 10s"))
+	g.service("up", nil, up.URL)
+	hook := func(value string) string {
+		return `export const responseModifier = (ctx) => ctx.upstream().headers.set("X-Hook", "` + value + `")`
+	}
+	module := func(name, code string) operation {
+		return operation{Kind: "module", Put: fields{"name": name, "payload": []byte(code)}}
+	}
+	g.route("plain", "up", "", nil)
+	g.route("cached", "up", hook("a"), use(with("cache", fields{"ttl": "1h"})))
+	g.route("random", "", `export const requestHandler = () => new Response("a " + crypto.randomUUID())`, nil)
+	route := func(f fields) operation {
+		f["name"], f["paths"], f["methods"], f["stripPath"] = "plain", []string{"/plain", "/plain/*"}, []string{"*"}, true
+		return operation{Kind: "route", Put: f}
+	}
+	g.module("empty", `export const requestHandler = () => new Response("")`)
+	g.rehearsed(module("unused", hook("c")), "cached") // fills the cache
+	for _, tt := range []struct {
+		change      operation
+		route, want string
+	}{
+		{module("cached", hook("b")), "plain", "no decided request exercised the changes"},
+		{module("cached", hook("b")), "cached", "undecided: the live request did not reach the upstream"},
+		{module("random", `export const requestHandler = () => new Response("b " + crypto.randomUUID())`), "random", "undecided: the response body varies"},
+		{route(fields{"service": "up", "use": []any{with("cache", fields{"ttl": "1h"})}}), "plain", "undecided: the change alters the policy cache"},
+		{route(fields{"modules": []string{"empty"}}), "plain", "route plain, upstream " + up.URL + " → (none)"},
+		{operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "requestTimeout": "1ms"}}, "plain", "route plain, differs in service requestTimeout"},
+		{route(fields{"service": "up", "tags": []string{"new"}}), "plain", candidate.Unchanged},
+	} {
+		if got := outcomeOf(g.rehearsed(tt.change, tt.route)); !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%s %s, requests for %s: %s\nwant %s", tt.change.Kind, tt.change.Put["name"], tt.route, got, tt.want)
+		}
+	}
+
+	writeFile(t, g.Caddy, "new.yaml", "consumers: [{name: ada}]")
+	cmd := g.Command(t.Context(), "dgate-cli", "apply", "-f", "new.yaml", "--rehearse", "1s")
+	out, _ := cmd.CombinedOutput()
+	const want = "not exercised by any request: consumer default/ada\nverdict: inconclusive: no decided request exercised the changes\n"
+	if cmd.ProcessState.ExitCode() != 4 || !strings.HasSuffix(string(out), want) {
+		t.Errorf("without requests, exit code %d:\n%s", cmd.ProcessState.ExitCode(), out)
+	}
+}
+
+// Secrets, consumers and keys of a change take part in rehearsals and canaries, and never reach other clients.
+func TestCandidateCredentials(t *testing.T) {
+	t.Parallel()
+	const key, newKey = "the-key-of-ada-0123456789", "the-new-key-of-ada-0123456"
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g := startGateway(t, withLimits("cpu 10s"))
+	g.put("secret", "token", fields{"data": "old"})
+	g.put("consumer", "ada", fields{"plan": "gold"})
+	g.put("key", "k", fields{"consumer": "ada", "value": key})
+	g.service("up", nil, up.URL)
+	g.service("signed", fields{"credential": fields{"secret": "token"}}, up.URL)
+	g.route("gold", "up", "", use(with("key-auth", fields{"plans": "gold"})))
+	g.route("signed", "signed", "", nil)
+	g.route("script", "", `import { getSecret } from "dgate/secret"; export const requestHandler = () => new Response("Bearer " + getSecret("token"))`, nil)
+	status := func(key string) func() string {
+		return func() string {
+			return fmt.Sprint(g.do(harness.Request{URL: g.Site + "/gold", Header: http.Header{"X-Api-Key": {key}}}).Status)
+		}
+	}
+	secret := operation{Kind: "secret", Put: fields{"name": "token", "data": "new"}}
+	rotated := operation{Kind: "key", Put: fields{"name": "k", "consumer": "ada", "value": newKey}}
+	for name, tt := range map[string]struct {
+		change                 operation
+		ask                    func() string
+		before, after, finding string
+	}{
+		"plan":    {operation{Kind: "consumer", Put: fields{"name": "ada", "plan": "free"}}, status(key), "200", "403", "200 → 403"},
+		"old key": {rotated, status(key), "200", "401", "200 → 401"},
+		"new key": {rotated, status(newKey), "401", "200", "route gold, upstream (none) → "},
+		"credential": {secret, func() string {
+			return g.echo(harness.Request{URL: g.Site + "/signed"}).Headers["Authorization"]
+		}, "Bearer old", "Bearer new", "route signed, differs in service secret"},
+		"script": {secret, func() string { return g.do(harness.Request{URL: g.Site + "/script"}).Body }, "Bearer old", "Bearer new", "route script, differs in response body"},
+	} {
+		for _, mode := range [][2]string{{"rehearse=1h", tt.before}, {"canary=0.0000001", tt.before}, {"canary=100", tt.after}} {
+			id := g.try(mode[0], tt.change).ID
+			if got := tt.ask(); got != mode[1] {
+				t.Errorf("%s, %s: got %s, want %s", name, mode[0], got, mode[1])
+			}
+			r := g.awaitReport(id, func(r *candidate.Report) bool { return r.Decided+r.Canary.Requests+r.Live.Requests+undecided(r) == 1 })
+			if r.Touched != 1 || r.Mode == candidate.Rehearsal && !strings.HasPrefix(outcomeOf(r), tt.finding) {
+				t.Errorf("%s, %s: %+v", name, mode[0], r)
+			}
+			g.cli("candidate", "abort")
+		}
+		if got := tt.ask(); got != tt.before {
+			t.Errorf("%s, after the abort: got %s, want %s", name, got, tt.before)
+		}
+	}
+
+	g.put("secret", "spare", fields{"data": "spare"})
+	g.try("canary=5", operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "credential": fields{"secret": "spare"}}})
+	if out := g.cli("secret", "delete", "spare"); !strings.Contains(out, "service up of the running canary needs it") {
+		t.Errorf("a secret of the canary was deleted: %s", out)
+	}
+}
