@@ -9,41 +9,77 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
+// admit rejects a request whose token does not suffice for the endpoint.
+func (c *call) admit(e endpoint) error {
+	err := c.rights.meet(e.need)
+	if err == nil || e.dryRun == 0 {
+		return err
+	}
+	if dryRun, invalid := c.flag("dryRun"); !dryRun || invalid != nil {
+		return err
+	}
+	c.review = true
+	return c.rights.meet(e.dryRun)
+}
+
+// plan makes a dry run.
+func (c *call) plan(changes []change.Change) (change.Plan, error) {
+	if c.review {
+		return c.app.Writer().Preview(c.r.Context(), changes...)
+	}
+	return c.app.Writer().Plan(c.r.Context(), changes...)
+}
+
 // judge refuses a change that whoever sends the request may not make. What it leaves as it is, they need only see:
-// a resource file has the namespace and the domains of what it lists.
+// a resource file has the namespace and the domains of what it lists. A read token may plan what a write token for
+// the same namespaces could apply.
 func (c *call) judge(asked *change.Change) error {
-	err := c.rights.reach(asked.Target(), true)
-	if err != nil && asked.Object != nil && c.rights.see(asked.Target()) == nil {
-		if version, same := c.stored(asked.Object); same {
-			if asked.If.Mode != state.Absent && asked.If.Mode != state.AtVersion {
-				asked.If = state.Condition{Mode: state.AtVersion, Version: version}
-			}
-			return c.rights.meet(writes)
-		}
+	may := c.rights
+	if c.review && needOf(asked.Target().Kind, true) != administrates {
+		may.Role = resource.RoleWrite
+	}
+	asked.Confined = !may.everywhere()
+	err := may.reach(asked.Target(), true)
+	if err != nil && asked.Object != nil && may.see(asked.Target()) == nil && c.keep(asked) {
+		return may.meet(writes)
 	}
 	if err != nil {
 		return err
 	}
-	return c.rights.outlast(asked.Object)
+	return may.outlast(asked.Object)
 }
 
-// stored tells whether a resource is stored like this, and at which version.
-func (c *call) stored(obj resource.Object) (version uint64, same bool) {
-	obj = resource.Clone(obj)
+// keep reports whether a change leaves a resource as it is stored, and if so, makes sure that it will.
+func (c *call) keep(asked *change.Change) bool {
+	obj := resource.Clone(asked.Object)
+	// A valid private key belongs to the certificate, so it is the stored key if the certificate is the stored one.
+	// A read token does not learn whether it is valid.
+	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.review || d.Validate() == nil) {
+		d.PrivateKey = resource.Redacted
+	}
 	if c.db == nil || obj.Validate() != nil {
-		return 0, false
+		return false
 	}
 	before, record, err := state.Load[resource.Object](c.db, obj.Key())
 	if err != nil || before == nil {
-		return 0, false
+		return false
 	}
-	for i, f := range resource.SecretFields(before) {
-		if kept := resource.SecretFields(obj)[i].Value; *kept == resource.Redacted {
-			*kept = *f.Value
+	after := resource.Clone(obj)
+	for i, f := range resource.SecretFields(after) {
+		if *f.Value == resource.Redacted {
+			*f.Value = *resource.SecretFields(before)[i].Value
 		}
 	}
-	data, err := resource.Encode(obj)
-	return record.Version, err == nil && bytes.Equal(data, record.Data)
+	if data, err := resource.Encode(after); err != nil || !bytes.Equal(data, record.Data) {
+		return false
+	}
+	if !c.review { // a preview redacts the key itself, and reports that
+		asked.Object = obj
+	}
+	if asked.If.Mode != state.Absent && asked.If.Mode != state.AtVersion {
+		asked.If = state.Condition{Mode: state.AtVersion, Version: record.Version}
+	}
+	return true
 }
 
 // outlast refuses to make or change a token that lasts longer than the one of the request, which so cannot prolong

@@ -18,12 +18,17 @@ type applied struct {
 	Version uint64 `json:"version"`
 	// Fields are those that would change; for dry runs only.
 	Fields []resource.Difference `json:"fields,omitempty"`
+	// Uncompared and Uncompiled are what a dry run by a read token has left out.
+	Uncompared []string `json:"uncompared,omitempty"`
+	Uncompiled bool     `json:"uncompiled,omitempty"`
 }
 
 // applyBody is the data of the answer.
 type applyBody struct {
 	Index   uint64    `json:"index"`
 	Results []applied `json:"results"`
+	// ReadOnly is set if the caller could not apply the plan.
+	ReadOnly bool `json:"readOnly,omitempty"`
 }
 
 // apply makes several changes, all or none; with dryRun it says what it would do.
@@ -77,12 +82,13 @@ func applyBodyOf(changes []change.Change, all change.Results) applyBody {
 }
 
 func (c *call) planAll(changes []change.Change) (body applyBody, warnings []string, err error) {
-	plan, err := c.app.Writer().Plan(c.r.Context(), changes...)
+	plan, err := c.plan(changes)
 	c.index = max(c.index, plan.Index)
-	body = applyBody{Index: plan.Index, Results: []applied{}}
+	body = applyBody{Index: plan.Index, Results: []applied{}, ReadOnly: c.review}
 	for i, p := range plan.Each {
 		one := outcome(changes[i], p.Created, p.Changed)
 		one.Version, one.Fields = p.Version, p.Differences
+		one.Uncompared, one.Uncompiled = p.Uncompared, p.Uncompiled
 		body.Results = append(body.Results, one)
 	}
 	return body, plan.Warnings, err

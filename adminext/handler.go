@@ -46,6 +46,7 @@ type call struct {
 
 	rights rights // of whoever sends the request
 	strict bool   // whether warnings fail a change
+	review bool   // whether it is a dry run by a token that may only read
 
 	kind *resource.Kind // for endpoints of resources
 	key  []string       // the segments after the kind or the noun, decoded
@@ -108,7 +109,7 @@ func (h *Handler) answer(c *call) (rep *reply, err error) {
 		return nil, err // without an index, which would tell something about the store
 	}
 	c.index = c.app.Index()
-	if err := cmp.Or(notFound, c.rights.meet(e.need)); err != nil {
+	if err := cmp.Or(notFound, c.admit(e)); err != nil {
 		return nil, err
 	}
 	c.r = c.r.WithContext(change.Guarded(state.WithOrigin(c.r.Context(), c.origin()), c.judge))
@@ -181,6 +182,8 @@ type endpoint struct {
 	run func(*call) (*reply, error)
 	// need is what whoever asks must be allowed to do.
 	need need
+	// dryRun, if set, replaces need for requests with dryRun=true.
+	dryRun need
 	// alive endpoints answer without the store.
 	alive bool
 	// everything is what an endpoint shows or replaces that has all secrets, "" for others. It is

@@ -26,7 +26,7 @@ var nodePaths = []struct {
 	{[]string{"health"}, methods{http.MethodGet: {run: healthz, alive: true, need: free}}},
 	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, alive: true, need: free}}},
 	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: reads}}},
-	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes}}},
+	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes, dryRun: reads}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
 	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: reads}}},
 	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, alive: true, need: reads}}},

@@ -37,7 +37,7 @@ var logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfi
 
 // Run answers a request as the gateway would if the module were stored. What the module writes is forgotten.
 func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *adminext.ModuleTestResult, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout))
+	ctx, cancel := context.WithTimeoutCause(change.Isolated(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout))
 	defer cancel()
 	select {
 	case atOnce <- struct{}{}:

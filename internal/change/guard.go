@@ -10,6 +10,12 @@ func Guarded(ctx context.Context, allow func(*Change) error) context.Context {
 	return context.WithValue(ctx, guardKey{}, allow)
 }
 
+// Isolated returns a context for changes to a temporary store. The guard and the strict mode of ctx are meant for
+// the real store, and do not apply.
+func Isolated(ctx context.Context) context.Context {
+	return context.WithValue(context.WithValue(ctx, guardKey{}, nil), strictKey{}, nil)
+}
+
 // allowed asks the one who guards the context.
 func allowed(ctx context.Context, changes []Change) error {
 	allow, ok := ctx.Value(guardKey{}).(func(*Change) error)

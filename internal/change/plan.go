@@ -25,6 +25,10 @@ type Planned struct {
 	Version uint64
 	// Differences are the fields that a resource would get other values of, if it is there already.
 	Differences []resource.Difference
+	// Uncompared are the fields that [Writer.Preview] assumed to be equal to the stored ones.
+	Uncompared []string
+	// Uncompiled is set for a module that [Writer.Preview] did not compile.
+	Uncompiled bool
 }
 
 // Plan says what [Writer.Apply] would do, and changes nothing. It refuses what Apply would refuse,

@@ -46,6 +46,8 @@ type Change struct {
 	// Kept tells that secrets which are [resource.Redacted] are stored where the change will be made. It is for
 	// [Writer.Plan] in another store.
 	Kept bool
+	// Confined is set by a guard if the caller must learn nothing about other namespaces from warnings.
+	Confined bool
 
 	sealed map[string]string // what secret fields are stored as, see [Writer.RestoreChange]
 }

@@ -108,7 +108,7 @@ func domainWarnings(changes []change.Change, stored *domains) []string {
 			case p.Warning() != "":
 				warn("pattern %s %s", text, p.Warning())
 			case named:
-				if by := stored.before(d, p.Text); by != "" {
+				if by := stored.before(d, p.Text); by != "" && !c.Confined {
 					warn("its certificate is not served for %s, because requests for it are routed in the namespace %s", text, by)
 				}
 			case p.Form == resource.HostExact && d.TLS != resource.TLSOff && strings.Contains(p.Text, "_"):

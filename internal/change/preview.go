@@ -1,0 +1,142 @@
+package change
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Preview is [Writer.Plan] for a caller who may only read. The result does not depend on the stored values of secrets
+// and private keys, or on the hashes of keys and tokens: a value in a change counts as equal to the stored one.
+// Module code that is not stored yet is not compiled, because its top level would run and could report process.env.
+func (w *Writer) Preview(ctx context.Context, changes ...Change) (Plan, error) {
+	if err := allowed(ctx, changes); err != nil {
+		return Plan{}, err
+	}
+	db := w.Store.DB()
+	if db == nil {
+		return Plan{}, resource.Errorf(resource.NoLeader, "the store is not open yet")
+	}
+	p := preview{db: db, salt: rand.Text(), newCode: map[resource.Key]bool{}, invalid: mistakes{several: len(changes) > 1}}
+	changes = slices.Clone(changes)
+	uncompared := make([][]string, len(changes))
+	for i := range changes {
+		if changes[i].Object == nil {
+			continue
+		}
+		var err error
+		if uncompared[i], err = p.conceal(&changes[i]); err != nil {
+			return Plan{}, err
+		}
+	}
+	if err := p.invalid.err(); err != nil {
+		return Plan{}, err
+	}
+	keyless := Writer{Store: w.Store, Code: w.Code, Needs: w.Needs} // without a Sealer, nothing can be decrypted
+	if w.Code != nil && len(p.newCode) > 0 {
+		keyless.Code = storedCodeOnly{w.Code, p.newCode}
+	}
+	plan, err := keyless.Plan(ctx, changes...)
+	for i := range plan.Each {
+		if !plan.Each[i].Created {
+			plan.Each[i].Uncompared = uncompared[i]
+		}
+		plan.Each[i].Uncompiled = p.newCode[changes[i].Target()]
+	}
+	return plan, err
+}
+
+// preview prepares changes for [Writer.Preview].
+type preview struct {
+	db      *state.DB
+	salt    string
+	newCode map[resource.Key]bool // modules whose code differs from the stored one
+	invalid mistakes
+}
+
+// conceal makes a change keep the stored secret values, and returns the fields that are therefore not compared.
+func (p *preview) conceal(c *Change) (uncompared []string, err error) {
+	c.Object, c.sealed = resource.Clone(c.Object), map[string]string{}
+	obj := c.Object
+	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && d.PrivateKey != resource.Redacted {
+		d.PrivateKey, uncompared = resource.Redacted, []string{"key"} // validation would match it with the certificate
+	}
+	if err := obj.Validate(); err != nil { // which also turns the value of a key or token into its hash
+		p.invalid.add(obj.Key(), err)
+		if len(resource.FieldErrors(err)) == 0 {
+			return nil, err
+		}
+		return nil, nil
+	}
+	for _, f := range resource.SecretFields(obj) {
+		if *f.Value != "" && *f.Value != resource.Redacted {
+			uncompared = append(uncompared, f.Name)
+		}
+	}
+	for _, field := range uncompared {
+		old, _, err := storedSecret(p.db, place{obj.Key(), field})
+		if err != nil {
+			return nil, err
+		}
+		c.sealed[field] = cmp.Or(old.text, resource.Redacted)
+	}
+	if module, ok := obj.(*resource.Module); ok {
+		old, _, err := state.Load[*resource.Module](p.db, obj.Key())
+		if old == nil || old.Type != module.Type || !bytes.Equal(old.Payload, module.Payload) {
+			p.newCode[obj.Key()] = true
+		}
+		return uncompared, err
+	}
+	hash := hashOf(obj)
+	if hash == nil {
+		return uncompared, nil
+	}
+	old, _, err := state.Load[resource.Object](p.db, obj.Key())
+	if old != nil {
+		*hash = *hashOf(old)
+	} else { // it must not conflict with a stored hash, but still does with an equal one in the changes
+		salted := resource.HashKey(p.salt + *hash)
+		*hash = hex.EncodeToString(salted[:])
+	}
+	return append(uncompared, "hash"), err
+}
+
+// hashOf returns the hash field of a key or a token, and nil for other kinds.
+func hashOf(obj resource.Object) *string {
+	switch obj := obj.(type) {
+	case *resource.APIKey:
+		return &obj.Hash
+	case *resource.Token:
+		return &obj.Hash
+	}
+	return nil
+}
+
+// storedCodeOnly checks changes without the code of some modules.
+type storedCodeOnly struct {
+	Code
+	withheld map[resource.Key]bool
+}
+
+// Check implements [Code]. A module without a payload is invalid, and the checker skips invalid modules and the
+// bundles of the routes that use them.
+func (s storedCodeOnly) Check(ctx context.Context, db *state.DB, changes []Change) ([]string, error) {
+	changes = slices.Clone(changes)
+	for i, c := range changes {
+		if m, ok := c.Object.(*resource.Module); ok {
+			module := *m
+			module.Schedule = "" // a scheduled module is bundled with all others of its namespace
+			if s.withheld[m.Key()] {
+				module.Payload = nil
+			}
+			changes[i].Object = &module
+		}
+	}
+	return s.Code.Check(ctx, db, changes)
+}
