@@ -1,0 +1,155 @@
+// Package envfile reads the files of --envfile. A file that Caddy accepts gives the same values here, so that one file
+// can serve caddy run and dgate-cli. That rules out dotenv libraries, which expand variables and escapes.
+// Errors and warnings never contain a value.
+package envfile
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/text"
+)
+
+// Usage is the help of the flag.
+const Usage = "`file` with environment variables as KEY=VALUE, as for caddy run; may be repeated"
+
+// maxSize bounds a file, in bytes.
+const maxSize = 1 << 20
+
+// Setenv sets a variable of the process, unless it is set already, even to the empty string.
+func Setenv(name, value string) error {
+	if _, set := os.LookupEnv(name); set { //nolint:forbidigo // the environment takes precedence over files
+		return nil
+	}
+	return os.Setenv(name, value)
+}
+
+// Load calls set with the variables of each file in turn. With [Setenv], the first file that has a variable wins.
+// The warnings are about lines that probably do not mean what their author intended.
+func Load(files []string, set func(name, value string) error) (warnings []string, err error) {
+	for _, file := range files {
+		content, err := read(file)
+		if err != nil {
+			return warnings, fmt.Errorf("--envfile: %w", err)
+		}
+		p := parser{file: file, lines: strings.Split(strings.TrimSuffix(content, "\n"), "\n"), values: map[string]string{}}
+		for p.more() {
+			if err := p.assignment(); err != nil {
+				return warnings, err
+			}
+		}
+		warnings = append(warnings, p.warnings...)
+		for name, value := range p.values {
+			if err := set(name, value); err != nil {
+				return warnings, fmt.Errorf("%s: %q: %w", file, name, err)
+			}
+		}
+	}
+	return warnings, nil
+}
+
+func read(file string) (string, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close() //nolint:errcheck // it was only read
+	data, err := io.ReadAll(io.LimitReader(f, maxSize+1))
+	if err != nil {
+		return "", err
+	}
+	if len(data) > maxSize {
+		return "", fmt.Errorf("%s is larger than %d bytes", file, maxSize)
+	}
+	if decoded, err := text.Decode(data); err == nil { // Caddy passes other encodings through
+		data = decoded
+	}
+	return string(data), nil
+}
+
+type parser struct {
+	file     string
+	lines    []string
+	read     int // how many lines
+	values   map[string]string
+	warnings []string
+}
+
+func (p *parser) more() bool { return p.read < len(p.lines) }
+
+func (p *parser) next() string {
+	p.read++
+	return strings.TrimSuffix(p.lines[p.read-1], "\r")
+}
+
+// assignment reads a line, and the following ones that belong to its value.
+func (p *parser) assignment() error {
+	line := strings.TrimSpace(p.next())
+	if strings.Contains(line, "\r") {
+		p.warnings = append(p.warnings, fmt.Sprintf("%s:%d: a carriage return alone does not end a line; save the file with LF or CRLF line endings", p.file, p.read))
+	}
+	if line == "" || line[0] == '#' {
+		return nil
+	}
+	place := fmt.Sprintf("%s:%d", p.file, p.read)
+	name, value, found := strings.Cut(line, "=")
+	name = strings.TrimPrefix(name, "export ")
+	switch {
+	case !found || name == "":
+		return fmt.Errorf("%s: expected KEY=VALUE; a value of several lines needs quotes", place)
+	case strings.Contains(name, " "):
+		return fmt.Errorf("%s: the key contains a space; write KEY=VALUE", place)
+	case strings.TrimLeft(value, " \t") != value:
+		return fmt.Errorf("%s: there is whitespace after =; remove it, or quote the value", place)
+	}
+	warn := func(problem string) { p.warnings = append(p.warnings, place+": "+problem) }
+	before, _, commented := strings.Cut(value, "#")
+	if commented {
+		value = strings.TrimRight(before, " \t")
+	}
+	quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
+	closed := quoted && len(value) > 1 && closes(value, value[:1])
+	if commented && (quoted && !closed || !quoted && value == before) {
+		warn("the value of " + name + " is cut off at #, which starts a comment even in quotes; set it in the environment instead")
+	}
+	if quoted {
+		first := p.read
+		var ended bool
+		switch value, ended = p.unquote(value, line); {
+		case closed && (p.read > first || !ended):
+			warn("a comment after the closing quote makes the value of " + name + " continue on the next lines; move the comment to its own line")
+		case !ended:
+			warn("the quote in the value of " + name + " is not closed, so the value runs to the end of the file")
+		}
+	}
+	p.values[name] = value
+	return nil
+}
+
+// unquote completes a quoted value that begins on line. As in Caddy, it ends with the first line that ends in the
+// quote, and a backslash before a quote is removed only from values of several lines.
+func (p *parser) unquote(value, line string) (_ string, ended bool) {
+	quote := value[:1]
+	escaped := `\` + quote
+	parts := []string{value}
+	for ended = closes(line, quote); !ended && p.more(); ended = closes(line, quote) {
+		line = strings.ReplaceAll(p.next(), escaped, quote)
+		parts = append(parts, line)
+	}
+	for i := range parts { // Caddy unescapes everything so far each time it looks for another line
+		passes := len(parts) - i
+		if ended {
+			passes--
+		}
+		for ; passes > 0 && strings.Contains(parts[i], escaped); passes-- {
+			parts[i] = strings.ReplaceAll(parts[i], escaped, quote)
+		}
+	}
+	return strings.TrimSuffix(strings.TrimPrefix(strings.Join(parts, "\n"), quote), quote), ended
+}
+
+func closes(line, quote string) bool {
+	return strings.HasSuffix(line, quote) && !strings.HasSuffix(line, `\`+quote)
+}
