@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
 const filesHelp = `
@@ -33,15 +35,17 @@ Namespaces are never deleted.`
 
 // fileInput are the flags of commands that read resource files.
 type fileInput struct {
-	names []string
-	env   []string
-	prune bool
+	names    []string
+	env      []string
+	envfiles []string
+	prune    bool
 }
 
 // register adds them. -f is --follow elsewhere; here it is the file.
 func (f *fileInput) register(s *session, cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(&f.names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated")
 	cmd.Flags().StringSliceVar(&f.env, "env", nil, "environment `variable` that {env.…} may expand in any string, such as urls; may be repeated")
+	cmd.Flags().StringSliceVar(&f.envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().BoolVar(&f.prune, "prune", false, "delete resources that the files do not list")
 	s.strictFlag(cmd)
 	cmd.Flags().BoolVar(&s.flags.follow, "follow", s.flags.follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
@@ -67,6 +71,9 @@ and 2 if a rehearsal found requests that would get a different response.` + file
 		Example: "  " + s.program.Name + " apply -f gateway.yaml\n  " + s.program.Name + " apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return in.withPlan(s, cmd, args, func(client *adminclient.Client, p *plan) error {
+				if p.effects.ReadOnly && !dryRun {
+					return errReadOnly
+				}
 				if err := cmp.Or(s.showPlan(cmd, p), s.checkStrict()); err != nil || dryRun || !p.differs() {
 					return err
 				}
@@ -97,7 +104,8 @@ func (s *session) diffCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "diff -f <file>…", Short: "Show what apply would change", GroupID: groupFiles,
 		Long: `Show what apply would change: + create, ~ change, - delete. Modules are shown as
-a line diff. Secret values are never shown.
+a line diff. Secret values are never shown. A token with the read role suffices,
+but then secret values are not compared and changed modules are not compiled.
 
 Exits with 0 if there are no differences, 2 if there are, and 1 on failure.` + filesHelp,
 		Example: "  " + s.program.Name + " diff -f gateway.yaml",
@@ -123,6 +131,7 @@ type plan struct {
 	ops     []adminclient.Operation
 	parts   [][]int // numbers of ops; more than one if they are too many for one change
 	effects *adminclient.Effects
+	status  *statusLine
 }
 
 // withPlan reads files, has the server make a plan, and calls use with it.
@@ -137,8 +146,16 @@ func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use 
 	if err := s.checkOutput(nil); err != nil {
 		return err
 	}
+	if err := s.loadEnv(cmd, f.envfiles); err != nil {
+		return err
+	}
+	status := s.statusLine()
+	if !slices.Contains(names, manifest.Stdin) { // which could be the terminal
+		status.set("reading files")
+	}
 	getenv := func(name string) (string, bool) { value := s.program.Getenv(name); return value, value != "" }
-	files, err := manifest.Reader{Env: getenv, Listed: f.env, Namespace: s.flags.namespace, Stdin: s.stdin}.Read(names)
+	files, err := manifest.Reader{Env: getenv, Listed: f.env, Namespace: s.flags.namespace, Stdin: s.stdin, MaxSize: manifest.MaxExport}.Read(names)
+	status.clear()
 	if err != nil {
 		return err
 	}
@@ -154,7 +171,7 @@ func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use 
 	}
 	defer client.Close()
 	client = client.Via(adminclient.FromFile)
-	p := &plan{files: files}
+	p := &plan{files: files, status: status}
 	for _, r := range files.Resources {
 		p.ops = append(p.ops, adminclient.Operation{Put: r.Object})
 	}
@@ -175,6 +192,16 @@ func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use 
 	}
 	s.warnAt(p.effects.Warnings, files.Resources.Places().Located)
 	return use(client, p)
+}
+
+// loadEnv adds the variables of files to the environment.
+func (s *session) loadEnv(cmd *cobra.Command, files []string) error {
+	warnings, err := envfile.Load(files, s.program.Setenv)
+	s.warn(warnings)
+	if !cmd.Flags().Changed("follow") { // its default was read before the files
+		s.flags.follow, _ = strconv.ParseBool(s.program.Getenv("DGATE_FOLLOW_REDIRECTS"))
+	}
+	return err
 }
 
 // differs tells whether there is something to do.
@@ -249,6 +276,9 @@ func (s *session) unlisted(ctx context.Context, client *adminclient.Client, file
 	if len(within) == 0 {
 		s.warn([]string{"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n"})
 	}
+	status := s.statusLine()
+	status.set("listing stored resources")
+	defer status.clear()
 	var unlisted []resource.Key
 	for _, kind := range slices.Backward(resource.All) {
 		if !files.Kinds[kind.Name] {

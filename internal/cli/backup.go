@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
@@ -75,6 +74,7 @@ func fileCompletion(*cobra.Command, []string, string) ([]cobra.Completion, cobra
 // backup asks for a backup and writes it, encrypted if there is anybody to encrypt it for.
 func (s *session) backup(cmd *cobra.Command, client *adminclient.Client, to []age.Recipient, w io.Writer) error {
 	counting := s.progress("backup")
+	defer counting.clear()
 	into := io.WriteCloser(nopCloser{w})
 	if len(to) > 0 {
 		encrypted, err := age.Encrypt(w, to...)
@@ -212,6 +212,7 @@ func (s *session) restore(cmd *cobra.Command, name, identity string) error {
 	}
 	defer client.Close()
 	counting := s.progress("restore")
+	defer counting.clear()
 	answer, err := client.Upload(cmd.Context(), adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}, io.TeeReader(plain, counting))
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
@@ -259,37 +260,6 @@ func decrypted(from io.Reader, identity string) (io.Reader, error) {
 		return nil, fmt.Errorf("decrypt with %s: %w", identity, err)
 	}
 	return plain, nil
-}
-
-// counter counts bytes on their way, and tells somebody who watches.
-type counter struct {
-	what  string
-	to    io.Writer
-	live  bool
-	total int64
-	told  time.Time
-}
-
-// progress tells how far something is: once it is done and, if somebody watches, on the way.
-func (s *session) progress(what string) *counter {
-	return &counter{what: what, to: s.stderr, live: isTerminal(s.stderr)}
-}
-
-// Write implements [io.Writer].
-func (c *counter) Write(p []byte) (int, error) {
-	c.total += int64(len(p))
-	if now := time.Now(); c.live && now.Sub(c.told) > time.Second {
-		c.told = now
-		fmt.Fprintf(c.to, "\r%s: %s", c.what, size(c.total))
-	}
-	return len(p), nil
-}
-
-func (c *counter) end(text string) {
-	if c.live {
-		fmt.Fprint(c.to, "\r")
-	}
-	fmt.Fprintf(c.to, "%s: %s%s\n", c.what, size(c.total), text)
 }
 
 // size is a number of bytes for people.

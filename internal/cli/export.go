@@ -1,19 +1,15 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
-	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -34,7 +30,9 @@ func (s *session) exportCommand() *cobra.Command {
 Exports all namespaces unless -n is given. Secret values and private keys cannot
 be exported: they are written as ` + resource.Redacted + `, which keeps the stored value when
 applied to the same server. For another server, fill in the values, or omit
-secrets with --secrets=false.`,
+secrets with --secrets=false.
+
+The output is collected in a temporary file, so a failed export writes nothing.`,
 		Example: "  " + s.program.Name + " export > gateway.yaml\n  " + s.program.Name + " export -n prod --dir ./dgate --documents",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,14 +52,7 @@ secrets with --secrets=false.`,
 			}
 			defer client.Close()
 			e.namespace = cmp.Or(s.flags.namespace, everywhere)
-			objs, err := e.read(cmd.Context(), client)
-			if err != nil {
-				return err
-			}
-			if e.dir == "" {
-				return manifest.Writer{JSON: asJSON}.Write(s.stdout, objs)
-			}
-			return s.writeDir(e.dir, asJSON, objs)
+			return e.run(cmd.Context(), s, client, asJSON)
 		},
 	}
 	cmd.Flags().StringVar(&e.dir, "dir", "", "output `directory`; created if needed")
@@ -70,25 +61,63 @@ secrets with --secrets=false.`,
 	return cmd
 }
 
-// read reads what is to be written.
-func (e *export) read(ctx context.Context, client *adminclient.Client) ([]resource.Object, error) {
-	var objs []resource.Object
+// exportAttempts is how often an export starts over because resources were created while it ran.
+const exportAttempts = 3
+
+var errInconsistent = errors.New("resources are changing during the export; try again")
+
+// run writes the export.
+func (e *export) run(ctx context.Context, s *session, client *adminclient.Client, asJSON bool) error {
+	status := s.statusLine()
+	for attempt := 1; ; attempt++ {
+		out := newOutputFile(e.dir, asJSON)
+		err := e.read(ctx, client, func(obj resource.Object) error {
+			status.set("exporting resource %d", out.count+1)
+			return out.add(obj)
+		})
+		status.clear()
+		if err == nil {
+			err = out.commit(s)
+		}
+		out.discard()
+		if !errors.Is(err, errInconsistent) || attempt == exportAttempts {
+			return err
+		}
+	}
+}
+
+// read calls write with each resource, in dependency order. The kinds are listed one after the other, so a resource
+// can refer to one that was created after its kind was listed: that is [errInconsistent].
+func (e *export) read(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
+	var collections []resource.Key
+	written := map[resource.Key]bool{}
 	for _, kind := range resource.All {
 		take := func(data json.RawMessage) error {
 			obj, err := decodeValid(kind, data)
-			if err == nil {
-				objs = append(objs, obj)
+			if err != nil {
+				return err
 			}
-			return err
+			for _, ref := range obj.References() {
+				if !written[ref.Target] {
+					return fmt.Errorf("%s refers to %s, which is newer: %w", obj.Key(), ref.Target, errInconsistent)
+				}
+			}
+			if kind.Stage != resource.StageLast { // nothing refers to those
+				written[obj.Key()] = true
+			}
+			if kind.Name == "collection" {
+				collections = append(collections, obj.Key())
+			}
+			return write(obj)
 		}
 		var err error
 		switch {
 		case kind.Name == "secret" && !e.secrets:
 		case kind.Scope == resource.InCollection && !e.documents:
 		case kind.Scope == resource.InCollection:
-			for _, obj := range objs {
-				if c, ok := obj.(*resource.Collection); ok && err == nil {
-					err = eachDocument(ctx, client, c.Namespace, c.Name, take)
+			for _, c := range collections {
+				if err = eachDocument(ctx, client, c.Namespace, c.Name, take); err != nil {
+					break
 				}
 			}
 		case kind.Name == "token": // they are for all namespaces, and for those who may change them
@@ -108,10 +137,10 @@ func (e *export) read(ctx context.Context, client *adminclient.Client) ([]resour
 			err = eachOf(ctx, client, kind, e.namespace, take)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return objs, nil
+	return nil
 }
 
 // decodeValid decodes and validates a resource that the server has sent.
@@ -124,36 +153,4 @@ func decodeValid(kind *resource.Kind, data json.RawMessage) (resource.Object, er
 		return nil, fmt.Errorf("the server has a %s that this version does not understand: %w", kind.Name, err)
 	}
 	return obj, nil
-}
-
-// writeDir writes into a directory. The file that lists the others comes last, so that it is never
-// there without them.
-func (s *session) writeDir(dir string, asJSON bool, objs []resource.Object) error {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return err
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close() //nolint:errcheck // it is a directory
-	write := func(name string, content []byte) error {
-		if err := root.MkdirAll(path.Dir(name), 0o750); err != nil {
-			return err
-		}
-		return root.WriteFile(name, content, 0o640)
-	}
-	var list bytes.Buffer
-	if err := (manifest.Writer{JSON: asJSON, File: write}).Write(&list, objs); err != nil {
-		return err
-	}
-	name := "resources.yaml"
-	if asJSON {
-		name = "resources.json"
-	}
-	if err := write(name, list.Bytes()); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(s.stderr, "wrote %d resources to %s\n", len(objs), path.Join(dir, name))
-	return err
 }

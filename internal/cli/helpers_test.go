@@ -57,6 +57,12 @@ func (sh *shell) run(t *testing.T, line string) result {
 	maps.Copy(env, sh.env)
 	var stdout, stderr bytes.Buffer
 	program := cli.Program{Version: version.Info{Version: "test"}, Getenv: func(name string) string { return env[name] }}
+	program.Setenv = func(name, value string) error {
+		if _, set := env[name]; !set {
+			env[name] = value
+		}
+		return nil
+	}
 	code := program.Run(t.Context(), args, strings.NewReader(sh.stdin), &stdout, &stderr)
 	clean := func(b bytes.Buffer) string {
 		return strings.NewReplacer(sh.dir, "FILES", strings.TrimPrefix(sh.url, "http://"), "HOST").Replace(b.String())

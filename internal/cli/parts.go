@@ -81,6 +81,25 @@ func divide(ops []adminclient.Operation) (division, error) {
 	return d.division, nil
 }
 
+// Batches splits resources, which are in dependency order, as apply does.
+func Batches(objs []resource.Object) ([][]resource.Object, error) {
+	if len(objs) == 0 {
+		return nil, nil
+	}
+	ops := make([]adminclient.Operation, len(objs))
+	for i, obj := range objs {
+		ops[i].Put = obj
+	}
+	divided, err := divide(ops)
+	batches := make([][]resource.Object, len(divided.parts))
+	for i, part := range divided.parts {
+		for _, n := range part {
+			batches[i] = append(batches[i], objs[n])
+		}
+	}
+	return batches, err
+}
+
 // begin begins a part.
 func (d *divider) begin() {
 	d.parts, d.grounds = append(d.parts, nil), append(d.grounds, nil)
@@ -147,6 +166,8 @@ func pick(ops []adminclient.Operation, numbers []int) []adminclient.Operation {
 // ask has the server make the plan, one for each part. Nothing is applied between them, so each has
 // its ground.
 func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
+	p.status.set("planning")
+	defer p.status.clear()
 	divided, err := divide(p.ops)
 	if err != nil {
 		return err
@@ -159,6 +180,7 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 	results := make([]json.RawMessage, len(p.ops))
 	p.effects = &adminclient.Effects{Each: make([]adminclient.Effect, len(p.ops))}
 	for i, part := range p.parts {
+		p.status.set("planning batch %d of %d", i+1, len(p.parts))
 		part = slices.Concat(divided.grounds[i], part)
 		answer, err := client.Plan(ctx, pick(p.ops, part))
 		if err != nil {
@@ -174,7 +196,7 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 			p.effects.Each[n], results[n] = answer.Each[at], body.Results[at]
 		}
 		if i == 0 {
-			p.effects.Index = answer.Index
+			p.effects.Index, p.effects.ReadOnly = answer.Index, answer.ReadOnly
 		}
 		p.effects.Warnings = append(p.effects.Warnings, answer.Warnings...)
 	}
@@ -188,7 +210,11 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 		seen[w] = true
 		return repeated
 	})
-	p.effects.JSON, err = json.Marshal(map[string]any{"index": p.effects.Index, "results": results})
+	whole := map[string]any{"index": p.effects.Index, "results": results}
+	if p.effects.ReadOnly {
+		whole["readOnly"] = true
+	}
+	p.effects.JSON, err = json.Marshal(whole)
 	return err
 }
 
@@ -196,7 +222,9 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 func (p *plan) apply(ctx context.Context, client *adminclient.Client, warn func([]string)) (index uint64, err error) {
 	ops := p.guarded()
 	for i, part := range p.parts {
+		p.status.set("applying batch %d of %d", i+1, len(p.parts))
 		done, err := client.Apply(ctx, pick(ops, part))
+		p.status.clear()
 		if err != nil && i > 0 {
 			return 0, fmt.Errorf("%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest", p.refused(err), i+1, len(p.parts))
 		}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -17,6 +18,7 @@ var signs = map[string]string{adminclient.Created: "+", adminclient.Changed: "~"
 
 // showPlan prints a plan for people, or as -o asks for.
 func (s *session) showPlan(cmd *cobra.Command, p *plan) error {
+	defer s.showUnchecked(cmd, p)
 	if s.forPrograms(cmd) {
 		return s.print(nil, p.effects.JSON)
 	}
@@ -32,6 +34,37 @@ func (s *session) showPlan(cmd *cobra.Command, p *plan) error {
 	_, err := fmt.Fprintf(s.stdout, "%d to create, %d to change, %d to delete; %s as listed\n",
 		count[adminclient.Created], count[adminclient.Changed], count[adminclient.Deleted], resources(count[adminclient.Unchanged]))
 	return err
+}
+
+// errReadOnly stops an apply even if its plan shows no difference, since secret values were not compared.
+var errReadOnly = errors.New("applying needs the role write, and the token has the role read; it can use diff or --dry-run")
+
+// showUnchecked says what the plan of a read token has left out.
+func (s *session) showUnchecked(cmd *cobra.Command, p *plan) {
+	var uncompared, uncompiled []string
+	for _, e := range p.effects.Each {
+		if len(e.Uncompared) > 0 {
+			uncompared = append(uncompared, nameOf(e.Kind, e.Key))
+		}
+		if e.Uncompiled {
+			uncompiled = append(uncompiled, nameOf(e.Kind, e.Key))
+		}
+	}
+	if len(uncompared) > 0 {
+		fmt.Fprintf(s.notes(cmd), "secret values were not compared, because the token has the role read: %s\n", firstFew(uncompared))
+	}
+	if len(uncompiled) > 0 {
+		fmt.Fprintf(s.notes(cmd), "changed code was not compiled, because the token has the role read; use caddy dgate check: %s\n", firstFew(uncompiled))
+	}
+}
+
+// firstFew joins some names and counts the rest.
+func firstFew(names []string) string {
+	const shown = 5
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
 // forPrograms tells whether -o asks for something else than what people read.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
 
@@ -32,6 +33,8 @@ type Program struct {
 	Version version.Info
 	// Getenv reads the environment. Default: [os.Getenv].
 	Getenv func(string) string
+	// Setenv sets a variable of an --envfile, unless it is set. Default: [envfile.Setenv].
+	Setenv func(name, value string) error
 	// Commands makes the commands that this program has beside those of dgate-cli: what needs the script
 	// engine, or Caddy. Their group is [GroupAuthors], their errors can have an exit code, see [Exit].
 	// Default: none.
@@ -54,6 +57,9 @@ func (p Program) complete() Program {
 	}
 	if p.Getenv == nil {
 		p.Getenv = os.Getenv
+	}
+	if p.Setenv == nil {
+		p.Setenv = envfile.Setenv
 	}
 	return p
 }

@@ -31,6 +31,9 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object) error {
 	if err != nil {
 		return err
 	}
+	if first.effects.ReadOnly && !im.dryRun {
+		return errReadOnly
+	}
 	plans := []*plan{first}
 	for _, part := range parts(im.housed(objs, first)) {
 		p, err := im.accepted(cmd.Context(), client, part)
@@ -45,6 +48,7 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object) error {
 	if err := im.session.confirm(im.yes); err != nil {
 		return err
 	}
+	status := im.session.statusLine()
 	for i, p := range plans {
 		if !p.differs() {
 			continue
@@ -53,7 +57,9 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object) error {
 		if i == 0 {
 			ops = p.guarded()
 		}
+		status.set("applying batch %d of %d", i+1, len(plans))
 		done, err := client.Apply(cmd.Context(), ops)
+		status.clear()
 		if err != nil {
 			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.refused(err))
 		}

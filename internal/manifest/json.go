@@ -21,6 +21,11 @@ func memberOf(members []member, name string) *member {
 	return nil
 }
 
+// without removes a member.
+func without(members []member, name string) []member {
+	return slices.DeleteFunc(members, func(m member) bool { return m.name == name })
+}
+
 // text is the value if it is a string.
 func (m *member) text() (text string, ok bool) {
 	if m == nil || len(m.value) == 0 || m.value[0] != '"' {

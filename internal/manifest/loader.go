@@ -29,6 +29,7 @@ type loader struct {
 	items   int        // that the file has listed so far
 	objs    Resources
 	passed  []string
+	missing []string // placeholders without a value
 	errs    []*Error
 }
 
@@ -39,14 +40,15 @@ func (l *loader) fail(line int, format string, args ...any) {
 // open reads the text of a file.
 func (l *loader) open(file string) ([]byte, error) {
 	l.file, l.dir = file, filepath.Dir(file)
+	limit := cmp.Or(l.reader.MaxSize, MaxFile)
 	if file != Stdin {
-		return readText(file, MaxFile)
+		return readText(file, limit)
 	}
 	l.file, l.dir = cmp.Or(l.reader.StdinFile, "stdin"), filepath.Dir(l.reader.StdinFile)
 	if l.reader.Stdin == nil {
 		return nil, errors.New("standard input is not available here")
 	}
-	return readAll("it", l.reader.Stdin, MaxFile)
+	return readAll("it", l.reader.Stdin, limit)
 }
 
 // ofTools are files that a folder of modules has for others.
@@ -140,7 +142,10 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 		return
 	}
 	fields, file, ok := l.inline(kind, node, fields)
-	if !ok || !l.expand(kind, node, fields) {
+	if !ok {
+		return
+	}
+	if fields, ok = l.expand(kind, node, fields); !ok {
 		return
 	}
 	obj, err := resource.Decode(kind, object(fields), resource.Strict)
@@ -229,6 +234,9 @@ func (l *loader) fields(kind *resource.Kind, node *yaml.Node) ([]member, error) 
 		f, ok := kind.FieldByName(fields[i].name)
 		if !ok {
 			f = new(resource.Field)
+		}
+		if fields[i].name == literalKey {
+			f = &resource.Field{Type: "bool"}
 		}
 		if fields[i].value, err = l.convert.field(f, e.value); err != nil {
 			return nil, err

@@ -151,10 +151,11 @@ func Mistakes(err error) []error {
 type Places struct {
 	resources Resources
 	lines     fieldLines
+	byName    map[string][]Resource // by "kind name"; filled on first use
 }
 
 // Places is for mistakes and warnings about these resources.
-func (rs Resources) Places() Places { return Places{rs, fieldLines{}} }
+func (rs Resources) Places() Places { return Places{rs, fieldLines{}, map[string][]Resource{}} }
 
 // Around finds the place that a mistake or a warning is about: in the code of a module, if it says so, or that of a
 // field or a resource in its file. The file is "" if there is no place.
@@ -173,12 +174,20 @@ func (p Places) Around(text string) (file string, line, column int) {
 			return file, line, column
 		}
 	}
+	if len(p.byName) == 0 {
+		for _, r := range p.resources {
+			name := r.Key().Kind + " " + r.Key().Name
+			p.byName[name] = append(p.byName[name], r)
+		}
+	}
 	var named []Resource
 	problem := text
-	for _, r := range p.resources {
-		rest, ok := strings.CutPrefix(text, r.Key().Kind+" "+r.Key().Name)
-		if ok && (rest == "" || rest[0] == ':' || rest[0] == ' ') {
-			named, problem = append(named, r), rest
+	for end := range min(len(text), maxKey) + 1 {
+		if end < len(text) && text[end] != ':' && text[end] != ' ' {
+			continue
+		}
+		if found := p.byName[text[:end]]; found != nil {
+			named, problem = append(named, found...), text[end:]
 		}
 	}
 	if len(named) != 1 { // those of several namespaces can have the name

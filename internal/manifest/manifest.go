@@ -27,6 +27,9 @@ import (
 // MaxFile bounds one resource file, in bytes.
 const MaxFile = 64 << 20
 
+// MaxExport is the bound for commands that apply resources in batches, and so can take any export.
+const MaxExport = 4 << 30
+
 // Stdin is the name of the standard input among files.
 const Stdin = "-"
 
@@ -44,6 +47,11 @@ type Reader struct {
 	Env func(name string) (value string, ok bool)
 	// Listed are the variables that any text may have. Others are for secrets, keys and certificates.
 	Listed []string
+	// WithoutSecrets accepts variables and files that are missing or empty in secrets, keys, tokens and certificates.
+	// The resources are then good for validation only: see [Files.Missing].
+	WithoutSecrets bool
+	// MaxSize bounds each file, in bytes. Default: [MaxFile].
+	MaxSize int64
 	// Namespace is that of resources that name none. Default: [resource.DefaultNamespace].
 	Namespace string
 	// Stdin is what the file [Stdin] is. Default: that file is a mistake.
@@ -63,6 +71,9 @@ type Files struct {
 	Unmatched []string
 	// Passed are the files of directories that list no resources, but for those that npm and TypeScript have there.
 	Passed []string
+	// Missing are the placeholders that [Reader.WithoutSecrets] has accepted, sorted. Their secrets and private keys
+	// are [resource.Redacted], their certificates are left out, and their keys and tokens have made-up values.
+	Missing []string
 }
 
 // Read reads the files that the glob patterns name, in the order of their names. A pattern without
@@ -85,7 +96,8 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		return slices.IndexFunc(resource.All, func(k *resource.Kind) bool { return k.Name == r.Key().Kind })
 	}
 	slices.SortStableFunc(l.objs, func(a, b Resource) int { return order(a) - order(b) })
-	return Files{l.objs, l.kinds, unmatched, l.passed}, nil
+	slices.Sort(l.missing)
+	return Files{l.objs, l.kinds, unmatched, l.passed, slices.Compact(l.missing)}, nil
 }
 
 // Resource is a resource and where it was listed, as file:line.

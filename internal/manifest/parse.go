@@ -104,7 +104,11 @@ func NotJSON(behind []byte, err error) error {
 var version = regexp.MustCompile(`(?m)((?:\A|^\.\.\..*\n)(?:[%#].*\n|\s*\n)*%YAML 1\.)[0-9]+`)
 
 func parseYAML(text []byte) ([]*yaml.Node, error) {
-	loader, err := yaml.NewLoader(bytes.NewReader(version.ReplaceAll(text, []byte("${1}1"))))
+	source := text
+	if bytes.Contains(text, []byte("%YAML")) { // fast path: the expression is slow on large files
+		source = version.ReplaceAll(text, []byte("${1}1"))
+	}
+	loader, err := yaml.NewLoader(bytes.NewReader(source))
 	if err != nil {
 		return nil, err
 	}

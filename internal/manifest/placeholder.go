@@ -2,9 +2,12 @@ package manifest
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,24 +22,63 @@ import (
 // and {file.PATH} by the text of a file. Both are for fields that errors do not repeat, which are
 // secrets, keys and certificates. Other fields can be seen by whoever may read resources: they take
 // only the variables that the operator has listed.
-func (l *loader) expand(kind *resource.Kind, node *yaml.Node, fields []member) bool {
-	if l.reader.Env == nil {
-		return true
+func (l *loader) expand(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, ok bool) {
+	literal := false
+	if m := memberOf(fields, literalKey); m != nil {
+		if json.Unmarshal(m.value, &literal) != nil {
+			l.fail(lineOf(node, literalKey), "%s: %s must be true or false", kind.Name, literalKey)
+			return nil, false
+		}
+		fields = without(fields, literalKey)
 	}
-	ok := true
+	if l.reader.Env == nil {
+		return fields, true
+	}
+	ok = true
+	var unknown []*resource.Field
 	for i := range fields {
 		f, known := kind.FieldByName(fields[i].name)
-		if !known || f.Type != "string" && f.Type != "strings" && f.Name != useField {
+		if !known || !takesPlaceholders(f) || literal && !takesSecrets(f) {
 			continue
 		}
+		missing := len(l.missing)
 		value, err := l.fill(f, fields[i].value)
 		if err != nil {
 			l.fail(lineOf(node, fields[i].name), "%s: %s: %w", kind.Name, f.Name, err)
 			ok = false
 		}
+		if len(l.missing) > missing {
+			unknown = append(unknown, f)
+		}
 		fields[i].value = value
 	}
-	return ok
+	return withoutValues(kind, fields, unknown), ok
+}
+
+// literalKey is the key of a resource that turns off placeholders, except in secrets, keys and certificates.
+const literalKey = "literal"
+
+func takesPlaceholders(f *resource.Field) bool {
+	return f.Type == "string" || f.Type == "strings" || f.Name == useField
+}
+
+// takesSecrets reports whether a field takes any variable, and files.
+func takesSecrets(f *resource.Field) bool { return f.Quiet && f.Name != useField }
+
+// withoutValues makes a resource valid although the values of some fields are unknown.
+func withoutValues(kind *resource.Kind, fields []member, unknown []*resource.Field) []member {
+	if _, hashed := kind.FieldByName("hash"); hashed {
+		return fields // a stand-in is a valid key or token
+	}
+	for _, f := range unknown {
+		switch {
+		case f.Secret && memberOf(fields, f.Name) != nil:
+			fields = with(fields, member{f.Name, jsonOf(resource.Redacted)})
+		case f.Name == "cert" && memberOf(fields, "key") != nil: // without a key it is an error either way
+			fields = without(without(fields, "cert"), "key")
+		}
+	}
+	return fields
 }
 
 // fill replaces the placeholders in a text, or in each of a list. Anything else is for others to refuse.
@@ -72,6 +114,9 @@ var (
 	variable    = regexp.MustCompile(`\{(env)\.([^{}]*)\}`)
 )
 
+// variableStart matches JSON that may contain a variable, also as the key of an object: see [stepToken].
+var variableStart = regexp.MustCompile(`\{"?env\.`)
+
 // strange finds what other programs replace: the shell and Docker, a Caddyfile, Caddy, Helm.
 var strange = regexp.MustCompile(`\$\{\w+\}|\{\$\w+(:[^{}]*)?\}|^\{[a-z_]+\.[^{}\s]+\}$|^\{\{.*\}\}$`)
 
@@ -87,6 +132,10 @@ func (l *loader) fillText(f *resource.Field, text string) (string, error) {
 	filled := known.ReplaceAllStringFunc(text, func(found string) string {
 		parts := known.FindStringSubmatch(found)
 		value, err := l.valueOf(f, parts[1], parts[2])
+		if f.Quiet && l.reader.WithoutSecrets && (errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)) {
+			l.missing = append(l.missing, found)
+			return standIn(err)
+		}
 		first = cmp.Or(first, err)
 		return value
 	})
@@ -94,6 +143,17 @@ func (l *loader) fillText(f *resource.Field, text string) (string, error) {
 		return "", first
 	}
 	return filled, nil
+}
+
+var (
+	errUnset = errors.New("is not set")
+	errEmpty = errors.New("is empty")
+)
+
+// standIn returns a value for the variable or file that an error names. Each gets another one, as keys must.
+func standIn(missing error) string {
+	sum := sha256.Sum256([]byte(missing.Error()))
+	return hex.EncodeToString(sum[:])
 }
 
 // valueOf fails if a variable or file is missing or empty. The error has its name only.
@@ -119,11 +179,11 @@ func (l *loader) valueOf(f *resource.Field, source, name string) (string, error)
 	default:
 		var set bool
 		if value, set = l.reader.Env(name); !set {
-			return "", fmt.Errorf("%s is not set", what)
+			return "", fmt.Errorf("%s %w", what, errUnset)
 		}
 	}
 	if value == "" {
-		return "", fmt.Errorf("%s is empty", what)
+		return "", fmt.Errorf("%s %w", what, errEmpty)
 	}
 	return value, nil
 }

@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"io"
 	"path"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
@@ -20,55 +24,124 @@ type Writer struct {
 	// File, if set, is called with the content of each field that may be in a file of its own. The
 	// name has slashes, and is relative to the resource file.
 	File func(name string, content []byte) error
+	// Dir is the directory of the resource file. Code that would be bundled with packages when it is read from there
+	// stays in the resource file. Default: the working directory.
+	Dir string
 }
 
 // Write writes resources, each kind in a list, in dependency order. Fields with their default value
 // are left out. Secret fields are written as [resource.Redacted], with a comment that says so.
 func (w Writer) Write(out io.Writer, objs []resource.Object) error {
-	var lists []member
-	redacted := false
+	var body bytes.Buffer
+	enc := w.Encoder(&body)
 	for _, kind := range resource.All {
-		var items []byte
 		for _, obj := range objs {
 			if obj.Key().Kind != kind.Name {
 				continue
 			}
-			fields, err := w.fields(kind, obj)
-			if err != nil {
+			if err := enc.Encode(obj); err != nil {
 				return err
 			}
-			items = append(append(items, ','), object(fields)...)
-			for _, f := range resource.SecretFields(obj) {
-				redacted = redacted || *f.Value != ""
-			}
-		}
-		if len(items) > 0 {
-			items[0] = '['
-			lists = append(lists, member{kind.Plural, append(items, ']')})
 		}
 	}
-	if w.JSON {
-		var buf bytes.Buffer
-		if err := json.Indent(&buf, object(lists), "", "  "); err != nil {
+	if err := enc.Close(); err != nil {
+		return err
+	}
+	_, err := io.Copy(out, io.MultiReader(strings.NewReader(enc.Header()), &body))
+	return err
+}
+
+// Encoder writes a resource file one resource at a time.
+type Encoder struct {
+	writer   Writer
+	out      io.Writer
+	kind     *resource.Kind             // of the open list, nil before the first
+	defaults map[string]json.RawMessage // of that kind
+	files    map[string]bool            // the names passed to Writer.File, in lower case
+	redacted bool
+}
+
+// Encoder returns an encoder that writes to out.
+func (w Writer) Encoder(out io.Writer) *Encoder {
+	return &Encoder{writer: w, out: out, files: map[string]bool{}}
+}
+
+// Encode writes a resource. Kinds must come in the order of [resource.All].
+func (e *Encoder) Encode(obj resource.Object) (err error) {
+	kind, previous := resource.MustKind(obj.Key().Kind), e.kind
+	if kind != previous {
+		if slices.Index(resource.All, kind) < slices.Index(resource.All, previous) {
+			return fmt.Errorf("%s cannot follow the list of %s", obj.Key(), previous.Plural)
+		}
+		if e.defaults, err = valuesOf(kind.New()); err != nil {
 			return err
 		}
-		buf.WriteByte('\n')
-		_, err := out.Write(buf.Bytes())
-		return err
+		e.kind = kind
 	}
-	tree, err := YAML(object(lists))
+	fields, err := e.fields(kind, obj)
 	if err != nil {
 		return err
 	}
-	if redacted {
-		tree.HeadComment = secretsComment
+	for _, f := range resource.SecretFields(obj) {
+		e.redacted = e.redacted || *f.Value != ""
 	}
-	text, err := EncodeYAML(tree)
+	render := yamlItem
+	if e.writer.JSON {
+		render = jsonItem
+	}
+	item, err := render(previous, kind, object(fields))
 	if err != nil {
 		return err
 	}
-	_, err = out.Write(text)
+	_, err = e.out.Write(item)
 	return err
+}
+
+// yamlItem renders a list item, and before it the key of the list if the previous item is of another kind.
+func yamlItem(previous, kind *resource.Kind, item json.RawMessage) ([]byte, error) {
+	tree, err := YAML(object([]member{{kind.Plural, slices.Concat([]byte("["), item, []byte("]"))}}))
+	if err != nil {
+		return nil, err
+	}
+	lines, err := EncodeYAML(tree)
+	if kind == previous {
+		_, lines, _ = bytes.Cut(lines, []byte("\n"))
+	}
+	return lines, err
+}
+
+// jsonItem is like [yamlItem].
+func jsonItem(previous, kind *resource.Kind, item json.RawMessage) ([]byte, error) {
+	var buf bytes.Buffer
+	switch previous {
+	case kind:
+		buf.WriteString(",\n    ")
+	case nil:
+		fmt.Fprintf(&buf, "{\n  %q: [\n    ", kind.Plural)
+	default:
+		fmt.Fprintf(&buf, "\n  ],\n  %q: [\n    ", kind.Plural)
+	}
+	err := json.Indent(&buf, item, "    ", "  ")
+	return buf.Bytes(), err
+}
+
+// Close ends the file. It does not close the underlying writer.
+func (e *Encoder) Close() (err error) {
+	switch {
+	case e.kind == nil:
+		_, err = io.WriteString(e.out, "{}\n")
+	case e.writer.JSON:
+		_, err = io.WriteString(e.out, "\n  ]\n}\n")
+	}
+	return err
+}
+
+// Header returns the comment that belongs before the resources encoded so far, or "".
+func (e *Encoder) Header() string {
+	if e.writer.JSON || !e.redacted {
+		return ""
+	}
+	return secretsComment
 }
 
 const secretsComment = `# Secret values cannot be exported. ` + resource.Redacted + ` keeps the value that a server has
@@ -76,32 +149,34 @@ const secretsComment = `# Secret values cannot be exported. ` + resource.Redacte
 `
 
 // fields are the members of a resource that say something.
-func (w Writer) fields(kind *resource.Kind, obj resource.Object) ([]member, error) {
+func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, error) {
 	given, err := valuesOf(obj)
-	if err != nil {
-		return nil, err
-	}
-	defaults, err := valuesOf(kind.New())
 	if err != nil {
 		return nil, err
 	}
 	keys := kind.KeyFields()
 	var fields []member
+	literal := false
 	for _, f := range kind.Fields {
 		m := member{f.Name, given[f.Name]}
-		if m.value == nil || !slices.Contains(keys, f.Name) && !f.Required && bytes.Equal(m.value, defaults[f.Name]) {
+		if m.value == nil || !slices.Contains(keys, f.Name) && !f.Required && bytes.Equal(m.value, e.defaults[f.Name]) {
 			continue
 		}
 		switch {
 		case f.Type == "duration":
 			err = asDuration(&m)
-		case f.Type == "bytes" && w.File != nil:
-			err = w.asFile(&m, kind, obj)
+		case f.Type == "bytes" && e.writer.File != nil:
+			err = e.asFile(&m, kind, obj)
+		case takesPlaceholders(&f) && !takesSecrets(&f):
+			literal = literal || variableStart.Match(m.value)
 		}
 		if err != nil {
 			return nil, err
 		}
 		fields = append(fields, m)
+	}
+	if literal {
+		fields = append(fields, member{literalKey, jsonOf(true)})
 	}
 	return fields, nil
 }
@@ -124,7 +199,7 @@ func asDuration(m *member) error {
 }
 
 // asFile moves the content of a field into a file, if that is text.
-func (w Writer) asFile(m *member, kind *resource.Kind, obj resource.Object) error {
+func (e *Encoder) asFile(m *member, kind *resource.Kind, obj resource.Object) error {
 	var value string
 	if err := json.Unmarshal(m.value, &value); err != nil {
 		return err
@@ -137,8 +212,16 @@ func (w Writer) asFile(m *member, kind *resource.Kind, obj resource.Object) erro
 		return nil // a file would be read as something else
 	}
 	name := path.Join(append([]string{kind.Plural}, kind.KeyValues(obj.Key())...)...) + extension(obj)
+	if e.files[strings.ToLower(name)] {
+		return nil // on macOS and Windows, it would replace the other file
+	}
+	file := npm.File{Path: filepath.Join(e.writer.Dir, filepath.FromSlash(name)), Code: content}
+	if _, bundled, err := file.Bundle(); bundled || err != nil {
+		return nil // the file would not be read back unchanged, so the code stays inline
+	}
+	e.files[strings.ToLower(name)] = true
 	m.name, m.value = m.name+fileSuffix, jsonOf(name)
-	return w.File(name, content)
+	return e.writer.File(name, content)
 }
 
 // extension is that of the file that a field of an object is in.

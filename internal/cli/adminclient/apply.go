@@ -30,13 +30,13 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 	}{IfVersion: o.Version}
 	if o.Put == nil {
 		op.Kind, op.Delete = o.Delete.Kind, o.Delete.Fields()
-		return json.Marshal(op)
+		return resource.PlainJSON(op)
 	}
 	op.Kind = o.Put.Key().Kind
 	if op.Put, err = resource.EncodeRequest(o.Put); err != nil {
 		return nil, err
 	}
-	return json.Marshal(op)
+	return resource.PlainJSON(op)
 }
 
 // What becomes of a resource.
@@ -58,6 +58,10 @@ type Effect struct {
 	Version uint64 `json:"version"`
 	// Fields are those that would change; in plans only.
 	Fields []resource.Difference `json:"fields"`
+	// Uncompared are the secret fields that the plan of a read token assumes to be unchanged.
+	Uncompared []string `json:"uncompared"`
+	// Uncompiled is set for a module that the plan of a read token has not compiled.
+	Uncompiled bool `json:"uncompiled"`
 }
 
 // Effects is what becomes of several operations.
@@ -70,6 +74,8 @@ type Effects struct {
 	JSON json.RawMessage
 	// Warnings are things to look at, although the operations are accepted.
 	Warnings []string
+	// ReadOnly is set for a plan that the token is not allowed to apply.
+	ReadOnly bool
 }
 
 // Apply makes several changes, all or none.
@@ -98,11 +104,12 @@ func (c *Client) effects(ctx context.Context, call Call) (*Effects, *Answer, err
 		return nil, nil, err
 	}
 	var data struct {
-		Index   uint64   `json:"index"`
-		Results []Effect `json:"results"`
+		Index    uint64   `json:"index"`
+		Results  []Effect `json:"results"`
+		ReadOnly bool     `json:"readOnly"`
 	}
 	if json.Unmarshal(body.Data, &data) != nil {
 		return nil, nil, unexpected(answer)
 	}
-	return &Effects{Index: data.Index, Each: data.Results, JSON: body.Data, Warnings: body.Warnings}, answer, nil
+	return &Effects{Index: data.Index, Each: data.Results, JSON: body.Data, Warnings: body.Warnings, ReadOnly: data.ReadOnly}, answer, nil
 }

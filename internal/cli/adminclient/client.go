@@ -3,7 +3,6 @@ package adminclient
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,8 @@ import (
 	"net/url"
 	"runtime"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // The bounds of a call.
@@ -159,7 +160,7 @@ const indexHeader = "X-DGate-Index"
 func (c *Client) Do(ctx context.Context, call Call) (*Answer, error) {
 	var err error
 	if call.JSON != nil {
-		if call.Body, err = json.Marshal(call.JSON); err != nil {
+		if call.Body, err = resource.PlainJSON(call.JSON); err != nil { // HTML escapes could exceed a size limit
 			return nil, err
 		}
 	}
