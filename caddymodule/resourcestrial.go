@@ -9,6 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -28,22 +29,53 @@ func (a *App) tryResources() error {
 }
 
 // TryResources tells what storing resources would warn about, or refuse, if there were no others but the values of
-// secrets that they keep.
+// secrets that they keep. They are split into batches as by dgate-cli apply, and the first batch with errors is the last.
 func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error) {
-	changes := changesTo(resources)
-	for i := range changes {
-		changes[i].Kept = true
+	objs := make([]resource.Object, len(resources))
+	for i, res := range resources {
+		objs[i] = res.Object
 	}
-	warnings, err = a.try(ctx, changes)
-	return warnings, resources.Locate(err)
+	batches, err := cli.Batches(objs)
+	if err != nil {
+		return nil, err
+	}
+	g, err := a.offline(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i, batch := range batches {
+		changes := make([]change.Change, len(batch))
+		for n, obj := range batch {
+			changes[n] = change.Change{Object: obj, Kept: true}
+		}
+		var more []string
+		if i < len(batches)-1 { // later batches refer to it, and must not conflict with it
+			var results change.Results
+			results, err = g.Writer().Apply(ctx, changes...)
+			more = results.Warnings
+		} else {
+			var plan change.Plan
+			plan, err = g.Writer().Plan(ctx, changes...)
+			more = plan.Warnings
+		}
+		if warnings = append(warnings, more...); err != nil {
+			break
+		}
+	}
+	return warnings, resources.Locate(errors.Join(err, g.Close()))
+}
+
+// offline opens an empty gateway in memory, with the settings of this configuration.
+func (a *App) offline(ctx context.Context) (*offline.Gateway, error) {
+	return offline.New(offline.Within(ctx, a.ctx), offline.Options{Settings: a.settings(), Directives: a.Directives, Logger: a.logger})
 }
 
 // try plans changes in a store that is in memory and thrown away: that of the node may be in use, and is
 // not opened.
 func (a *App) try(ctx context.Context, changes []change.Change) (warnings []string, err error) {
-	ctx, cancel := context.WithTimeout(offline.Within(ctx, a.ctx), node.StartTimeout)
+	ctx, cancel := context.WithTimeout(ctx, node.StartTimeout)
 	defer cancel()
-	g, err := offline.New(ctx, offline.Options{Settings: a.settings(), Directives: a.Directives, Logger: a.logger})
+	g, err := a.offline(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -6,12 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
 // Exit codes of check.
@@ -22,12 +26,13 @@ const (
 
 // checkCommand says of resource files what a server would.
 func checkCommand() *cobra.Command {
-	var names, env []string
+	var names, env, envfiles []string
 	cmd := &cobra.Command{
 		Use: "check -f <file>…", Short: "Validate resource files and modules", GroupID: cli.GroupAuthors,
 		Long: `Validate resource files and modules without a server, reporting the same errors
 and warnings. Modules are compiled and policies are provisioned. Every referenced
-resource must be in the files.
+resource must be in the files, except for the namespace that -n names. Variables
+and files that hold secrets, keys, tokens and certificates may be missing.
 
 Exits with 0 if everything is valid, 1 if there are errors, and 2 if there are
 only warnings. -o json lists them with their locations.`,
@@ -37,11 +42,15 @@ only warnings. -o json lists them with their locations.`,
 				return errors.New("no files; specify them with -f <file>")
 			}
 			namespace, _ := cmd.Flags().GetString("namespace") // every command has it
+			if err := loadEnv(cmd, envfiles); err != nil {
+				return err
+			}
 			return check(cmd, names, env, namespace)
 		},
 	}
 	cmd.Flags().StringArrayVarP(&names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated")
 	cmd.Flags().StringSliceVar(&env, "env", nil, "environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated")
+	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().Bool("follow", false, "")
 	_ = cmd.Flags().MarkHidden("follow") // its letter is that of --file here
 	return cmd
@@ -61,12 +70,13 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 		}
 	} else {
 		out := cmd.ErrOrStderr()
-		for _, f := range all {
-			f.write(out, styleOf(out))
-		}
+		writeFindings(out, styleOf(out), all)
 		if len(all) == 0 {
 			fmt.Fprintf(cmd.OutOrStdout(), "%d resources are valid\n", len(files.Resources))
 		}
+	}
+	if len(files.Missing) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "))
 	}
 	switch {
 	case err != nil:
@@ -79,7 +89,10 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 
 // try reads files, and tries what they list.
 func try(cmd *cobra.Command, names, env []string, namespace string) (files manifest.Files, warnings []string, err error) {
-	reader := manifest.Reader{Env: os.LookupEnv, Listed: env, Namespace: namespace, Stdin: cmd.InOrStdin()} //nolint:forbidigo // secrets may refer to it
+	reader := manifest.Reader{
+		Env:    os.LookupEnv, //nolint:forbidigo // secrets may refer to it
+		Listed: env, Namespace: namespace, Stdin: cmd.InOrStdin(), WithoutSecrets: true, MaxSize: manifest.MaxExport,
+	}
 	if files, err = reader.Read(names); err != nil {
 		return files, nil, err
 	}
@@ -87,11 +100,24 @@ func try(cmd *cobra.Command, names, env []string, namespace string) (files manif
 	if err != nil {
 		return files, nil, err
 	}
-	warnings, err = app.TryResources(cmd.Context(), files.Resources)
+	warnings, err = app.TryResources(cmd.Context(), withNamespace(files.Resources, namespace))
 	for _, pattern := range files.Unmatched {
 		warnings = append(warnings, "no file matches "+pattern)
 	}
 	return files, warnings, err
+}
+
+// withNamespace adds the namespace that -n names if resources need it and the files do not list it.
+func withNamespace(resources manifest.Resources, name string) manifest.Resources {
+	namespace := &resource.Namespace{Name: name}
+	needs := func(r manifest.Resource) bool {
+		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool { return ref.Target == namespace.Key() })
+	}
+	lists := func(r manifest.Resource) bool { return r.Key() == namespace.Key() }
+	if name == resource.DefaultNamespace || !slices.ContainsFunc(resources, needs) || slices.ContainsFunc(resources, lists) {
+		return resources
+	}
+	return append(manifest.Resources{{Object: namespace}}, resources...)
 }
 
 // trial is the dgate app, which is in a package that imports this one.

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
 
@@ -36,7 +37,7 @@ const hidden = ".dgate"
 // devCommand serves a folder while its author changes it.
 func devCommand() *cobra.Command {
 	var listen string
-	var env []string
+	var env, envfiles []string
 	cmd := &cobra.Command{
 		Use: "dev [folder]", Short: "Run a local development server with live reload", GroupID: cli.GroupAuthors,
 		Long: `Serve the resource files in a folder locally, and apply changes on save. If a change
@@ -56,6 +57,9 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 			if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 				return fmt.Errorf("%s is not a folder; caddy dgate init %s creates one", dir, dir)
 			}
+			if err := loadEnv(cmd, envfiles); err != nil {
+				return err
+			}
 			d := &dev{dir: dir, env: env, screen: newScreen(cmd.OutOrStdout())}
 			var err error
 			if d.site, err = address(listen, cmd.Flags().Changed("listen")); err != nil {
@@ -74,6 +78,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 	}
 	cmd.Flags().StringVar(&listen, "listen", devSite, "`address` to listen on; if the default port is in use, the next free one is chosen")
 	cmd.Flags().StringSliceVar(&env, "env", nil, "environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated")
+	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)
 	return cmd
 }
 

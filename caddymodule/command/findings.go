@@ -76,9 +76,27 @@ func (f finding) listed() string {
 
 var findingColors = map[string]string{"error": codeframe.Red, "warning": codeframe.Yellow}
 
+// maxExcerpts is how many findings are shown with their lines. Each reads its file, which can be large.
+const maxExcerpts = 50
+
+// writeFindings shows all findings, and the lines of the last ones, since errors come after warnings.
+func writeFindings(out io.Writer, style codeframe.Style, all []finding) {
+	for i, f := range all {
+		if i < len(all)-maxExcerpts {
+			f.writeMessage(out, style)
+		} else {
+			f.write(out, style)
+		}
+	}
+}
+
+func (f finding) writeMessage(out io.Writer, style codeframe.Style) {
+	fmt.Fprintln(out, style.Paint(findingColors[f.Level], f.Level+": ")+f.listed()+f.Message)
+}
+
 // write shows a finding, and the lines that it is about.
 func (f finding) write(out io.Writer, style codeframe.Style) {
-	fmt.Fprintln(out, style.Paint(findingColors[f.Level], f.Level+": ")+f.listed()+f.Message)
+	f.writeMessage(out, style)
 	data, err := os.ReadFile(f.File)
 	if f.Line == 0 || err != nil {
 		return // there is nothing to show

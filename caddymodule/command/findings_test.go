@@ -31,3 +31,19 @@ func TestExcerptsHideSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestManyFindings(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "f.yaml")
+	if err := os.WriteFile(name, []byte("routes: []\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	all := make([]finding, 2*maxExcerpts)
+	for i := range all {
+		all[i] = finding{Level: "warning", File: name, Line: 1, Message: "odd"}
+	}
+	var out strings.Builder
+	writeFindings(&out, styleOf(&out), all)
+	if messages, excerpts := strings.Count(out.String(), ": odd\n"), strings.Count(out.String(), "routes: []"); messages != len(all) || excerpts != maxExcerpts {
+		t.Errorf("%d messages and %d excerpts", messages, excerpts)
+	}
+}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
 // Exit codes of the test command.
@@ -25,6 +26,7 @@ const (
 // testCommand runs the tests of modules.
 func testCommand() *cobra.Command {
 	var t tests
+	var envfiles []string
 	cmd := &cobra.Command{
 		Use: "test [file or folder...]", Short: "Run module tests without a server", GroupID: cli.GroupAuthors,
 		Long: "Run the tests in files such as hello.test.ts against an in-memory gateway with fake\nupstreams " +
@@ -35,6 +37,10 @@ func testCommand() *cobra.Command {
 			if len(args) == 0 {
 				args = []string{"."}
 			}
+			var err error
+			if t.Env, err = variablesOf(cmd, envfiles); err != nil {
+				return cli.Exit(exitMisuse, err.Error())
+			}
 			return t.run(cmd, args)
 		},
 	}
@@ -42,6 +48,7 @@ func testCommand() *cobra.Command {
 	cmd.Flags().DurationVar(&t.Timeout, "timeout", 10*time.Second, "timeout for each test")
 	cmd.Flags().StringVar(&t.junit, "junit", "", "also write the results to this `file` as JUnit XML")
 	cmd.Flags().BoolVarP(&t.watch, "watch", "w", false, "run tests again when files change, until Ctrl+C")
+	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Exit(exitMisuse, err.Error()) })
 	return cmd
 }

@@ -31,6 +31,7 @@ import (
 // file is a file of tests that runs.
 type file struct {
 	path, dir string
+	env       map[string]string
 	log       *zap.Logger
 	pool      *js.Pool
 	vm        *js.VM

@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"sync"
 	"time"
@@ -51,6 +52,7 @@ const openTimeout = 30 * time.Second
 // newGateway is gateway(resources, options).
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g := &gateway{log: f.log, env: map[string]string{}, call: vm.Call()}
+	maps.Copy(g.env, f.env)
 	if vm.Scope() == nil {
 		g.call = 0
 	}

@@ -21,6 +21,8 @@ type Runner struct {
 	Filter string
 	// Timeout is how long one test may take.
 	Timeout time.Duration
+	// Env are the variables of every gateway. Its option env takes precedence.
+	Env map[string]string
 }
 
 // Result is what became of a test.
@@ -45,7 +47,7 @@ type File struct {
 func (r Runner) Run(ctx context.Context, path string) (result File) {
 	began := time.Now()
 	core, logs := observer.New(zap.DebugLevel)
-	f := &file{path: path, dir: filepath.Dir(path), log: zap.New(core)}
+	f := &file{path: path, dir: filepath.Dir(path), log: zap.New(core), env: r.Env}
 	result.Path = path
 	defer func() {
 		if err := f.close(); result.Err == nil {

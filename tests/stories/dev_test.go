@@ -72,8 +72,20 @@ func TestDev(t *testing.T) {
 	}
 }
 
+func TestDevEnvFile(t *testing.T) {
+	t.Parallel()
+	c := harness.New(t, "")
+	p := &project{t: t, dir: t.TempDir(), site: c.Site, log: filepath.Join(c.Dir, "dev.log")}
+	p.save(".env", "STAGE=local\nSIGN=hunter2\n")
+	p.save("hello.ts", `import { getSecret } from "dgate/secret"; export const requestHandler = () => new Response(process.env.STAGE + " " + getSecret("sign"))`)
+	p.save("resources.yaml", `{modules: [{name: m, payloadFile: hello.ts}], routes: [{name: r, paths: [/], methods: [GET], modules: [m]}], secrets: [{name: sign, data: "{env.SIGN}"}]}`)
+	defer p.serve(c, "--env", "STAGE", "--envfile", filepath.Join(p.dir, ".env"))()
+	p.await("+ route r")
+	p.get("/", http.StatusOK, "local hunter2")
+}
+
 // serve starts `caddy dgate dev`. stop ends it as Ctrl+C does.
-func (p *project) serve(c *harness.Caddy) (stop func()) {
+func (p *project) serve(c *harness.Caddy, flags ...string) (stop func()) {
 	p.t.Helper()
 	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -81,6 +93,7 @@ func (p *project) serve(c *harness.Caddy) (stop func()) {
 	}
 	defer log.Close() // the process has it
 	cmd := c.Command(p.t.Context(), "caddy", "dgate", "dev", p.dir, "--listen", host(c.Site), "--admin", host(c.Admin))
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		p.t.Fatal(err)

@@ -1,0 +1,46 @@
+package caddymodule
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/caddyserver/caddy/v2"
+
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// More resources than fit in one transaction are checked, also against those of earlier batches.
+func TestTryResourcesInBatches(t *testing.T) {
+	if testing.Short() {
+		t.Skip("checks a large set of resources")
+	}
+	ctx, err := caddy.ProvisionContext(&caddy.Config{AppsRaw: caddy.ModuleMap{"dgate": []byte(`{"storage":"memory"}`)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	app, err := ctx.App("dgate")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all manifest.Resources
+	add := func(obj resource.Object) {
+		all = append(all, manifest.Resource{Object: obj, Place: fmt.Sprint("f.yaml:", len(all)+1)})
+	}
+	key := func(name string, n int) resource.Object {
+		return &resource.APIKey{Name: name, Namespace: "default", Consumer: "c", Hash: fmt.Sprintf("%064x", n)}
+	}
+	add(&resource.Secret{Name: "s", Namespace: "default", Data: resource.Redacted})
+	add(&resource.Consumer{Name: "c", Namespace: "default"})
+	for i := range 10_000 {
+		add(key(fmt.Sprint("k", i), i))
+	}
+	if warnings, err := app.(*App).TryResources(t.Context(), all); err != nil || len(warnings) > 0 {
+		t.Error(warnings, err)
+	}
+	add(key("again", 0))
+	if _, err := app.(*App).TryResources(t.Context(), all); err == nil || !strings.HasPrefix(err.Error(), "f.yaml:10003: key default/again: ") {
+		t.Error(err)
+	}
+}
