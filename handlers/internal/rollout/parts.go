@@ -39,6 +39,7 @@ func sentParts(r *http.Request) parts {
 		var content bodyContent
 		if _, err := io.Copy(&content, r.Body); err == nil {
 			p[requestBody] = content.String()
+			delete(p, "request header Content-Length")
 		}
 	}
 	return p
@@ -129,6 +130,9 @@ func (w *responseRecorder) parts() parts {
 		default:
 			p["response header "+name] = strings.Join(values, "\n")
 		}
+	}
+	if p[responseBody] != "" {
+		delete(p, "response header Content-Length") // it follows from the body
 	}
 	return p
 }
