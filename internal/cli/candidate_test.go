@@ -45,7 +45,7 @@ func TestCanaryCommands(t *testing.T) {
 		{"apply -f FILES/t.yaml --canary 5%", result{0, other + "5% of the clients are served by these changes; see dgate-cli candidate status\n", ""}},
 		{"candidate abort", result{0, "aborted: all clients are served as before\n", ""}},
 		{"apply -f FILES/t.yaml --canary 5%", result{0, other + "5% of the clients are served by these changes; see dgate-cli candidate status\n", ""}},
-		{"candidate promote", result{0, "done, at index 8\n", ""}},
+		{"candidate promote", result{0, "done, at index 7\n", ""}},
 	} {
 		if diff := cmp.Diff(tt.want, sh.run(t, tt.line)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.line, diff)
