@@ -193,7 +193,7 @@ func (s *store) outcome(ctx context.Context, cmd *state.Command, index uint64) (
 	if err := s.db.Wait(ctx, index); err != nil {
 		return state.Outcome{Index: index}, &resource.Error{
 			Code: resource.IndexTimeout, Err: err,
-			Message: fmt.Sprintf("the change is stored, at index %d, but this node does not have it yet", index),
+			Message: fmt.Sprintf("the change is stored, at index %d, but this node does not have it yet", s.db.VersionOf(index)),
 		}
 	}
 	outcome, known, err := s.db.Outcome(cmd)
@@ -201,7 +201,7 @@ func (s *store) outcome(ctx context.Context, cmd *state.Command, index uint64) (
 		err = errors.New("it was applied too long ago")
 	}
 	if err != nil {
-		return state.Outcome{Index: index}, fmt.Errorf("outcome of the change at index %d: %w", index, err)
+		return state.Outcome{Index: index}, fmt.Errorf("outcome of the change at index %d: %w", s.db.VersionOf(index), err)
 	}
 	return outcome, nil
 }

@@ -61,6 +61,25 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	return header, counts, nil
 }
 
+// ScanBackup calls visit for each resource of a backup whose kind is wanted. related reports whether the backup is of
+// this cluster, or of the one that this cluster was restored or recovered from.
+func (db *DB) ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) error) (related bool, err error) {
+	m, err := readBackup(r, func(key resource.Key, value []byte) error {
+		if !wanted(key.Kind) {
+			return nil
+		}
+		s, err := decodeStored(value, false)
+		if err != nil {
+			return err
+		}
+		return visit(s.record(key))
+	}, func(section, []byte, []byte) error { return nil })
+	if err != nil {
+		return false, fmt.Errorf("read backup: %w", err)
+	}
+	return m.sealID() == db.SealID(), nil
+}
+
 // readBackup calls add for every resource of a backup, and then history for everything in that. It fails when
 // anything is wrong with the backup as such; what a kind means is not its business.
 func readBackup(r io.Reader, add func(key resource.Key, value []byte) error, history func(s section, key, value []byte) error) (meta, error) {

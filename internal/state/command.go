@@ -125,6 +125,9 @@ const (
 	MaxCommandSize = 24 << 20
 	// MaxOps bounds the operations of one command.
 	MaxOps = 10_000
+	// maxListed bounds the operations on [Listed] records, which do not count for MaxOps: one accompanies each
+	// resource that files list, or no longer list.
+	maxListed = 3 * MaxOps
 	// maxPart bounds a kind, a namespace or a name in a key.
 	maxPart = 1 << 10
 	// maxToken bounds the token of a claim; it is part of a bbolt key.
@@ -182,7 +185,13 @@ type change struct {
 
 // changesOf derives what travels from what a caller asks for.
 func (c *Command) changesOf() ([]change, error) {
-	if len(c.Ops) > MaxOps {
+	listed := 0
+	for _, op := range c.Ops {
+		if op.Key.Kind == Listed {
+			listed++
+		}
+	}
+	if len(c.Ops)-listed > MaxOps || listed > maxListed {
 		return nil, resource.Errorf(resource.TooLarge, "a command must not have more than %d operations", MaxOps)
 	}
 	if c.Restore != nil {

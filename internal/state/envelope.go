@@ -146,6 +146,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 	}
 	env := &envelope{}
 	cmd := &env.command
+	listed := 0 // how many changes are of the kind Listed
 	// The level first: fields may mean something else in a newer one.
 	if err := checkLevel(body[1:]); err != nil {
 		return nil, err
@@ -183,7 +184,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			cmd.Proposer = string(p)
 			return err
 		case envChange:
-			if len(cmd.changes) > MaxOps {
+			if len(cmd.changes)-listed > MaxOps || listed > maxListed {
 				return fmt.Errorf("more than %d operations", MaxOps)
 			}
 			msg, err := f.bytes()
@@ -192,6 +193,9 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			}
 			ch, err := decodeChange(msg)
 			cmd.changes = append(cmd.changes, ch)
+			if ch.key.Kind == Listed {
+				listed++
+			}
 			return err
 		case envChunk:
 			env.chunk, err = f.bytes()

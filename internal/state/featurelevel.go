@@ -55,6 +55,9 @@ func levelOfData(kind string, data []byte) int {
 	if kind == Candidate {
 		return levelOfCandidate(data)
 	}
+	if kind == Listed {
+		return LevelRollouts
+	}
 	if k, ok := resource.ByName(kind); ok {
 		return k.LevelOf(data)
 	}

@@ -22,15 +22,17 @@ const (
 	Setting = "setting"
 	// Candidate is a change that is tried before it is made; package change.
 	Candidate = "candidate"
+	// Listed records what the resource files of the nodes have listed; package change. It needs [LevelRollouts].
+	Listed = "listed"
 	// Part is a piece of a backup that is about to be restored, see [Restore].
 	Part = "part"
 )
 
 var (
-	internalKinds = []string{DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Part}
+	internalKinds = []string{DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part}
 	// clusterKinds are about the servers of one cluster: they are not part of a backup, and stay
 	// when one is restored. A restored backup has no parts left.
-	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Part}
+	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part}
 )
 
 // Internal tells the store's own kinds from those in the registry.

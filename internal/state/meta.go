@@ -135,6 +135,10 @@ func (m *meta) anew(cmd *Command, index, highest uint64) {
 	}
 }
 
+// VersionOf is the version that a recent log entry gives to resources, and its index in the history. It is the
+// index of the entry until a restore or a recovery, see [Command.Anew].
+func (db *DB) VersionOf(entry uint64) uint64 { return entry + db.current().ahead }
+
 // EntryOf is the entry of the log that gave a resource a version; 0 if that was before versions began
 // anew.
 func (db *DB) EntryOf(version uint64) uint64 {

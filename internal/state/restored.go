@@ -21,6 +21,8 @@ type Restored struct {
 	Taken time.Time `json:"taken"`
 	// At is when it was restored, UTC.
 	At time.Time `json:"at"`
+	// Version is the index of the restore in the history.
+	Version uint64 `json:"-"`
 }
 
 // restoredKey is where it is stored.
@@ -33,7 +35,7 @@ func (db *DB) LastRestore() (restored Restored, found bool, err error) {
 		if err != nil || !ok {
 			return err
 		}
-		found = true
+		found, restored.Version = true, rec.Version
 		if err := json.Unmarshal(rec.Data, &restored); err != nil {
 			return fmt.Errorf("stored %s: %w", restoredKey(), err)
 		}

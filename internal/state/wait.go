@@ -77,6 +77,21 @@ func (db *DB) Wait(ctx context.Context, index uint64) error {
 	}
 }
 
+// minAnew separates log indexes from versions that began anew, which are at least the microseconds since 1970.
+const minAnew = 1 << 48
+
+// WaitVersion is like [DB.Wait], but also takes the result of [DB.VersionOf] on any node, even if this one has yet
+// to apply the restore that preceded it.
+func (db *DB) WaitVersion(ctx context.Context, version uint64) error {
+	if version < minAnew {
+		return db.Wait(ctx, version)
+	}
+	return db.Until(ctx, func() bool {
+		m := db.current()
+		return m.version(m.index) >= version
+	})
+}
+
 // Until blocks until condition holds. It looks after each change that is applied here, and none is
 // missed, also while condition runs.
 func (db *DB) Until(ctx context.Context, condition func() bool) error {
