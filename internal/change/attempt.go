@@ -103,8 +103,12 @@ func (a *attempt) look(ctx context.Context) (warnings []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	files, err := a.fileWarnings(ctx)
+	if err != nil {
+		return nil, err
+	}
 	warnings, err = a.compile(ctx)
-	warnings = slices.Concat(warnings, expiryWarnings(a.changes), secrets)
+	warnings = slices.Concat(warnings, expiryWarnings(a.changes), secrets, files)
 	return warnings, cmp.Or(err, CheckStrict(ctx, warnings))
 }
 
@@ -133,7 +137,7 @@ func (a *attempt) propose(ctx context.Context, warnings []string) (Results, erro
 	if err != nil {
 		return Results{Index: outcome.Index}, err
 	}
-	results := Results{Index: outcome.Index, Warnings: warnings}
+	results := Results{Index: outcome.Index, Transaction: a.transaction(outcome), Warnings: warnings}
 	if err := a.live(ctx, outcome); err != nil {
 		return results, err
 	}
@@ -150,6 +154,15 @@ func (a *attempt) propose(ctx context.Context, warnings []string) (Results, erro
 		results.Each = append(results.Each, one)
 	}
 	return results, nil
+}
+
+// transaction returns the history's index of a command. A changed resource has it as its version, which stays
+// correct if a restore follows at once.
+func (a *attempt) transaction(outcome state.Outcome) uint64 {
+	if i := slices.IndexFunc(outcome.Results, func(r state.OpResult) bool { return r.Changed }); i >= 0 {
+		return outcome.Results[i].Version
+	}
+	return a.db.VersionOf(outcome.Index)
 }
 
 // compiler returns nil if no change affects routing.
@@ -188,9 +201,9 @@ func (a *attempt) live(ctx context.Context, outcome state.Outcome) error {
 	}
 	var index uint64
 	for _, r := range outcome.Results {
-		index = max(index, a.db.EntryOf(r.Version))
+		index = max(index, r.Version)
 	}
-	err := code.Live(ctx, index)
+	err := code.Live(ctx, a.db.EntryOf(index))
 	if err != nil && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
 		return &resource.Error{
 			Code: resource.IndexTimeout, Err: err,

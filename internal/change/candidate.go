@@ -169,6 +169,11 @@ func (w *Writer) Promote(ctx context.Context) ([]Change, Results, error) {
 	if err != nil {
 		return nil, Results{}, changed(err)
 	}
+	files, err := a.fileWarnings(ctx)
+	if err != nil {
+		return nil, Results{}, err
+	}
+	warnings = append(warnings, files...)
 	if err := CheckStrict(ctx, warnings); err != nil {
 		return nil, Results{}, err
 	}

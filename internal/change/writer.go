@@ -85,7 +85,11 @@ type Result struct {
 
 // Results is what became of several changes.
 type Results struct {
+	// Index is that of the log entry, to wait for.
 	Index uint64
+	// Transaction is the index to show: that of the change in the history. If nothing changed, the history has no
+	// such index.
+	Transaction uint64
 	// Each has a result for each change, in order; the warnings are not repeated there.
 	Each     []Result
 	Warnings []string

@@ -1,0 +1,98 @@
+package history
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// maxUnrelated is how many credentials of another cluster's backup are named. All of them are new here.
+const maxUnrelated = 20
+
+// Revived compares a backup with the store. It returns a warning for each key, token and secret that a restore would
+// bring back after it was deleted, replaced or restricted.
+func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
+	type revival struct {
+		key    resource.Key
+		reason string
+	}
+	var found []revival
+	wanted := func(kind string) bool { return credential(resource.Key{Kind: kind}) }
+	related, err := db.ScanBackup(backup, wanted, func(was state.Record) error {
+		reason, err := revocation(db, was)
+		if reason != "" {
+			found = append(found, revival{was.Key, reason})
+		}
+		return err
+	})
+	if err != nil {
+		return nil, &resource.Error{Code: resource.ValidationFailed, Message: err.Error(), Err: err}
+	}
+	var unknown []string
+	for _, r := range found {
+		switch {
+		case related:
+			warnings = append(warnings, fmt.Sprintf("the restore revives %s, which was %s after the backup", r.key, r.reason))
+		case r.key.Kind != "secret": // its ciphertext always differs in another cluster
+			unknown = append(unknown, r.key.String())
+		}
+	}
+	if more := len(unknown) - maxUnrelated; more > 0 {
+		unknown = append(unknown[:maxUnrelated], fmt.Sprintf("and %d more", more))
+	}
+	if len(unknown) > 0 {
+		warnings = append(warnings, "the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: "+
+			strings.Join(unknown, ", "))
+	}
+	return warnings, nil
+}
+
+// grant is what a key or token allows.
+type grant struct {
+	hash, rights string
+	expires      time.Time
+}
+
+// grantOf returns false for a secret.
+func grantOf(obj resource.Object) (grant, bool) {
+	switch o := obj.(type) {
+	case *resource.APIKey:
+		return grant{o.Hash, o.Consumer, o.ExpiresAt.Time}, true
+	case *resource.Token:
+		return grant{o.Hash, fmt.Sprint(o.Role, slices.Sorted(slices.Values(o.Namespaces))), o.ExpiresAt.Time}, true
+	}
+	return grant{}, false
+}
+
+// revocation says what has happened to a credential of a backup. It is empty if a restore allows nothing new.
+func revocation(db *state.DB, rec state.Record) (string, error) {
+	is, now, err := state.Load[resource.Object](db, rec.Key)
+	if err != nil || bytes.Equal(now.Data, rec.Data) {
+		return "", err
+	}
+	was, err := rec.Object()
+	if err != nil {
+		return "", err
+	}
+	old, grants := grantOf(was)
+	current, _ := grantOf(is)
+	switch {
+	case !old.expires.IsZero() && old.expires.Before(time.Now()):
+		return "", nil
+	case is == nil:
+		return "deleted", nil
+	case old.hash != current.hash, !grants && *resource.SecretFields(was)[0].Value != *resource.SecretFields(is)[0].Value:
+		return "replaced", nil
+	case !current.expires.IsZero() && (old.expires.IsZero() || current.expires.Before(old.expires)):
+		return "given an earlier expiry", nil
+	case old.rights != current.rights:
+		return "given other rights", nil
+	}
+	return "", nil
+}

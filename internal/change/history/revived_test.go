@@ -1,0 +1,64 @@
+package history_test
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/change/history"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+func TestRevived(t *testing.T) {
+	t.Parallel()
+	key := func(name, value string, days int, tags ...string) change.Change {
+		k := &resource.APIKey{Name: name, Namespace: "default", Consumer: "ada", Value: "long-enough-value-" + name + value, Tags: tags}
+		if days != 0 {
+			k.ExpiresAt.Time = time.Now().AddDate(0, 0, days).Truncate(time.Second)
+		}
+		return put(k)
+	}
+	token := func(role string) change.Change {
+		return put(&resource.Token{Name: "ci", Role: role, Namespaces: []string{"*"}, Value: "a-token-that-is-long-enough"})
+	}
+	w := newWorld(t)
+	w.must("", put(&resource.Consumer{Name: "ada", Namespace: "default"}), token("admin"), secret("s", "old"), secret("same", "old"),
+		key("deleted", "", 0), key("replaced", "", 0), key("expiring", "", 0), key("extended", "", 1), key("expired", "", -1), key("tagged", "", 0))
+	var backup bytes.Buffer
+	if _, err := w.db().Backup(&backup, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	w.must("", token("read"), secret("s", "new"), key("added", "", 0),
+		del("key", "deleted"), key("replaced", "2", 0), key("expiring", "", -1), key("extended", "", 9), del("key", "expired"), key("tagged", "", 0, "tag"))
+
+	other := newWorld(t)
+	if err := other.Store.(*changetest.Store).Apply(state.Command{ClusterID: "other"}).Err; err != nil {
+		t.Fatal(err)
+	}
+	for db, want := range map[*state.DB][]string{
+		w.db(): {
+			"the restore revives key default/deleted, which was deleted after the backup",
+			"the restore revives key default/expiring, which was given an earlier expiry after the backup",
+			"the restore revives key default/replaced, which was replaced after the backup",
+			"the restore revives secret default/s, which was replaced after the backup",
+			"the restore revives token ci, which was given other rights after the backup",
+		},
+		other.db(): {
+			"the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: " +
+				"key default/deleted, key default/expiring, key default/extended, key default/replaced, key default/tagged, token ci",
+		},
+	} {
+		got, err := history.Revived(db, bytes.NewReader(backup.Bytes()))
+		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+			t.Errorf("error %v; warnings (-want +got):\n%s", err, diff)
+		}
+	}
+	if _, err := history.Revived(w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9])); resource.CodeOf(err) != resource.ValidationFailed {
+		t.Errorf("a truncated backup: %v", err)
+	}
+}

@@ -1,0 +1,169 @@
+package change
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// The namespaces of [state.Listed] records.
+const (
+	listings = "resource" // a listing for each resource that a file has ever listed
+	loaders  = "node"     // for each node, by listing name, the serial of the edition that it loaded last
+)
+
+// listing records the editions of one resource that resource files have had.
+type listing struct {
+	// File is the file of the latest edition.
+	File string `json:"file"`
+	// Editions are ordered by serial. Each content occurs once.
+	Editions []edition `json:"editions"`
+}
+
+// edition is a resource as a file lists it. Without a digest, it stands for the removal from the files.
+type edition struct {
+	// Serial increases each time that an edition of the resource is applied.
+	Serial uint64 `json:"serial"`
+	// Digest covers everything but the values of secret fields.
+	Digest string `json:"digest,omitempty"`
+	// Secrets is the digest of those values. It is encrypted like them, so that guesses cannot be tested against it.
+	Secrets string `json:"secrets,omitempty"`
+}
+
+func listingKey(of resource.Key) resource.Key {
+	return resource.Key{Kind: state.Listed, Namespace: listings, Name: of.Kind + "/" + of.Namespace + "/" + of.Name}
+}
+
+// latest is the zero value if there is no edition.
+func (l *listing) latest() edition {
+	if len(l.Editions) == 0 {
+		return edition{}
+	}
+	return l.Editions[len(l.Editions)-1]
+}
+
+// push makes e the latest edition, in place of the one at index i unless that is negative. It returns the serial.
+func (l *listing) push(e edition, i int) uint64 {
+	e.Serial = l.latest().Serial + 1
+	if i >= 0 {
+		l.Editions = slices.Delete(l.Editions, i, i+1)
+	}
+	l.Editions = append(l.Editions, e)
+	return e.Serial
+}
+
+// readJSON decodes a record into value, which stays unchanged if there is no record.
+func readJSON(db *state.DB, key resource.Key, value any) (state.Record, error) {
+	rec, found, err := db.Get(key)
+	if err != nil || !found {
+		return rec, err
+	}
+	if err := json.Unmarshal(rec.Data, value); err != nil {
+		return rec, fmt.Errorf("stored %s: %w", key, err)
+	}
+	return rec, nil
+}
+
+// digests returns [edition.Digest] and the plaintext of [edition.Secrets], which is empty if obj has no secret.
+func digests(obj resource.Object) (public, secret string, err error) {
+	obj = resource.Clone(obj)
+	var values []byte
+	for _, f := range resource.SecretFields(obj) {
+		if *f.Value != "" && *f.Value != resource.Redacted {
+			values = fmt.Appendf(values, "%s=%q", f.Name, *f.Value)
+			*f.Value = resource.Redacted
+		}
+	}
+	data, err := resource.Encode(obj)
+	if values != nil {
+		secret = digest(values)
+	}
+	return digest(data), secret, err
+}
+
+func digest(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:12])
+}
+
+// stored returns the version of the stored resource, 0 if there is none, and whether storing obj would not change it.
+func (a *attempt) stored(obj resource.Object) (version uint64, same bool, err error) {
+	before, rec, err := state.Load[resource.Object](a.db, obj.Key())
+	if before == nil || err != nil {
+		return 0, false, err
+	}
+	obj = resource.Clone(obj)
+	old := resource.SecretFields(before)
+	for i, f := range resource.SecretFields(obj) {
+		if *f.Value == resource.Redacted {
+			*f.Value = *old[i].Value
+		} else if *f.Value != "" {
+			if *f.Value, err = a.writer.compared(obj.Key(), f.Name, *old[i].Value, *f.Value); err != nil {
+				return 0, false, err
+			}
+		}
+	}
+	op, err := state.Put(obj, state.Condition{})
+	if err == nil {
+		err = a.asStored(&op)
+	}
+	return rec.Version, bytes.Equal(op.Data, rec.Data), err
+}
+
+// maxNamed is how many resources a warning about a file names.
+const maxNamed = 5
+
+// fileWarnings returns a warning for each resource file whose resources an admin request changes or deletes.
+func (a *attempt) fileWarnings(ctx context.Context) (warnings []string, err error) {
+	if ctx.Value(guardKey{}) == nil || !a.found.none() {
+		return nil, nil
+	}
+	byFile := map[string][]string{}
+	for _, c := range a.changes {
+		file, err := a.contradictedFile(c)
+		if err != nil {
+			return nil, err
+		}
+		if file != "" {
+			byFile[file] = append(byFile[file], c.Target().String())
+		}
+	}
+	for _, file := range slices.Sorted(maps.Keys(byFile)) {
+		names := byFile[file]
+		if more := len(names) - maxNamed; more > 0 {
+			names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
+		}
+		warnings = append(warnings, fmt.Sprintf("the resource file %s defines %s; change the file too, or the next edit of such a resource there undoes this change",
+			file, strings.Join(names, ", ")))
+	}
+	return warnings, nil
+}
+
+// contradictedFile returns the file that lists the target of a change, unless the change has no effect or agrees with
+// the file. Secrets are not compared with those of the file: the warning would confirm a guess.
+func (a *attempt) contradictedFile(c Change) (string, error) {
+	var l listing
+	if _, err := readJSON(a.db, listingKey(c.Target()), &l); err != nil || l.latest().Digest == "" {
+		return "", err
+	}
+	if c.Object == nil || c.Increment != nil {
+		return l.File, nil
+	}
+	public, secret, err := digests(c.Object)
+	if err != nil || secret == "" && public == l.latest().Digest {
+		return "", err
+	}
+	if _, same, err := a.stored(c.Object); same || err != nil {
+		return "", err
+	}
+	return l.File, nil
+}

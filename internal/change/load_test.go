@@ -1,0 +1,297 @@
+package change_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// fleet is a store into which several nodes load their files.
+type fleet struct {
+	*testing.T
+	*change.Writer
+	store *changetest.Store
+}
+
+func newFleet(t *testing.T, level int) *fleet {
+	t.Helper()
+	store, kek := changetest.New(t), keyring.NewKEK()
+	keys := keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }})
+	f := &fleet{t, &change.Writer{Store: store, Sealer: keys}, store}
+	f.setLevel(level)
+	return f
+}
+
+func (f *fleet) setLevel(level int) {
+	f.Helper()
+	f.propose(state.Command{Ops: []state.Op{{Key: resource.Key{Kind: state.Setting, Name: "level"}, Data: fmt.Append(nil, level)}}})
+}
+
+func (f *fleet) propose(cmd state.Command) {
+	f.Helper()
+	if err := f.store.Apply(cmd).Err; err != nil {
+		f.Fatal(err)
+	}
+}
+
+// fleetObject makes the resource of a word: s=1 is a service, r=1 a route to it, k=1 a key and x=1 a secret.
+func fleetObject(word string) resource.Object {
+	name, value, _ := strings.Cut(word, "=")
+	tags := []string{"v" + value}
+	switch name[0] {
+	case 's':
+		return &resource.Service{Name: name, Namespace: "default", URLs: []string{"http://a"}, Tags: tags}
+	case 'r':
+		return &resource.Route{Name: name, Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Service: "s", Tags: tags}
+	case 'k':
+		return &resource.Token{Name: name, Role: "read", Namespaces: []string{"*"}, Value: "a-token-that-is-long-enough", Tags: tags}
+	}
+	return &resource.Secret{Name: name, Namespace: "default", Data: value}
+}
+
+func (f *fleet) load(node string, mode change.LoadMode, words ...string) change.Loaded {
+	f.Helper()
+	var listed []change.Listed
+	for _, word := range words {
+		listed = append(listed, change.Listed{Object: fleetObject(word), File: "f.yaml"})
+	}
+	loaded, err := f.Load(f.Context(), node, listed, mode)
+	if err != nil {
+		f.Fatal(err)
+	}
+	return loaded
+}
+
+// command stores or, for a word without a value, deletes resources as the admin API does.
+func (f *fleet) command(words ...string) (warnings []string) {
+	f.Helper()
+	results, err := f.Apply(f.admin(), fleetChanges(words)...)
+	if err != nil {
+		f.Fatal(err)
+	}
+	return results.Warnings
+}
+
+func (f *fleet) admin() context.Context {
+	return change.Guarded(f.Context(), func(*change.Change) error { return nil })
+}
+
+func fleetChanges(words []string) (changes []change.Change) {
+	for _, word := range words {
+		c := change.Change{Object: fleetObject(word)}
+		if !strings.Contains(word, "=") {
+			c = change.Change{Key: c.Object.Key()}
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}
+
+// stored lists the resources as words.
+func (f *fleet) stored() string {
+	f.Helper()
+	var words []string
+	for _, name := range []string{"s", "r", "k", "x"} {
+		obj, _, err := state.Load[resource.Object](f.store.DB(), fleetObject(name).Key())
+		var value string
+		switch o := obj.(type) {
+		case *resource.Service:
+			value = o.Tags[0][1:]
+		case *resource.Route:
+			value = o.Tags[0][1:]
+		case *resource.Token:
+			value = o.Tags[0][1:]
+		case *resource.Secret:
+			value, err = f.Sealer.Open(o.Key(), "data", o.Data)
+		}
+		if err != nil {
+			f.Fatal(err)
+		}
+		if obj != nil {
+			words = append(words, name+"="+value)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// restoreEmpty restores the backup of another cluster, which replaces the data keys.
+func (f *fleet) restoreEmpty() {
+	f.Helper()
+	var backup bytes.Buffer
+	if _, err := changetest.New(f).DB().Backup(&backup, time.Now()); err != nil {
+		f.Fatal(err)
+	}
+	restore := &state.Restore{ID: "id", Sum: sha256.Sum256(backup.Bytes())}
+	f.propose(state.Command{Ops: []state.Op{restore.PutPart(0, backup.Bytes())}})
+	f.propose(state.Command{Restore: restore, Anew: true})
+}
+
+// Each step is "who resources -> stored". A, B and C load files; cli is a command; record only records files.
+func TestLoad(t *testing.T) {
+	t.Parallel()
+	for name, steps := range map[string][]string{
+		"restart":               {"A s=1 k=1 x=1 -> s=1 k=1 x=1", "cli s=2 k x=2 -> s=2 x=2", "A s=1 k=1 x=1 -> s=2 x=2"},
+		"unrelated edit":        {"A s=1 k=1 -> s=1 k=1", "cli k -> s=1", "A s=2 k=1 -> s=2", "A s=1 k=1 -> s=1", "A s=1 k=2 -> s=1 k=2"},
+		"older node":            {"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "B s=1 -> s=2", "B s=1 -> s=2"},
+		"replaced node":         {"A s=1 x=1 -> s=1 x=1", "A s=2 x=2 -> s=2 x=2", "C s=1 x=1 -> s=2 x=2", "C s=1 x=1 -> s=2 x=2"},
+		"revert during rollout": {"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "cli s=1 -> s=1", "B s=1 -> s=1", "B s=2 -> s=1"},
+		"slow rollout":          {"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "A s=3 -> s=3", "B s=2 -> s=3"},
+		"rollback":              {"A s=1 x=1 -> s=1 x=1", "A s=2 x=2 -> s=2 x=2", "B s=2 x=2 -> s=2 x=2", "B s=1 x=1 -> s=1 x=1", "A s=2 x=2 -> s=1 x=1", "B s=2 x=2 -> s=2 x=2"},
+		"rollback, then a fix":  {"A s=1 -> s=1", "A s=2 -> s=2", "B s=2 -> s=2", "A s=1 -> s=1", "A s=3 -> s=3", "B s=1 -> s=3"},
+		"listed again":          {"A k=1 -> k=1", "B k=1 -> k=1", "A -> k=1", "cli k -> ", "B k=1 -> ", "A -> ", "A k=1 -> k=1"},
+		"added late":            {"B s=1 -> s=1", "A s=1 k=1 -> s=1 k=1", "A s=1 -> s=1 k=1", "cli k -> s=1", "B s=1 k=1 -> s=1"},
+		"missing dependency":    {"A s=1 r=1 k=1 -> s=1 r=1 k=1", "cli r s k -> ", "A s=1 r=1 k=1 -> ", "A s=1 r=2 k=1 -> s=1 r=2"},
+		"changed dependency":    {"A s=1 r=1 -> s=1 r=1", "cli s=2 -> s=2 r=1", "A s=1 r=2 -> s=2 r=2"},
+		"restart after restore": {"A s=1 x=1 -> s=1 x=1", "restore -> ", "A s=1 x=1 -> ", "A s=1 x=2 -> x=2"},
+		"edit after restore":    {"A x=1 -> x=1", "restore -> ", "record x=1 -> ", "A x=2 -> x=2"},
+		"older secret after restore": {
+			"B x=1 -> x=1", "A x=2 -> x=2", "restore -> ", "C x=1 -> ", "C x=1 -> ", "A x=2 -> ", "A x=3 -> x=3", "B x=1 -> x=3", "C x=1 -> x=3",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t, state.LevelRollouts)
+			for i, step := range steps {
+				action, want, _ := strings.Cut(step, " -> ")
+				switch words := strings.Fields(action); words[0] {
+				case "cli":
+					f.command(words[1:]...)
+				case "restore":
+					f.restoreEmpty()
+				case "record":
+					f.load("A", change.RecordOnly, words[1:]...)
+				default:
+					f.load(words[0], change.Edited, words[1:]...)
+				}
+				if got := f.stored(); got != want {
+					t.Fatalf("step %d, %s: the store has %q", i, step, got)
+				}
+			}
+		})
+	}
+}
+
+func TestLoadReportsSkipped(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, state.LevelRollouts)
+	f.load("A", change.Edited, "s=1", "k=1", "x=1")
+	f.command("k")
+	skipped := f.load("A", change.Edited, "s=1", "k=1", "x=1").Skipped
+	if len(skipped) != 1 || skipped[0].Object.Key().String() != "token k" {
+		t.Errorf("skipped %v, want only the deleted token", skipped)
+	}
+}
+
+// Nothing is recorded while a member runs the previous release, and recording afterwards applies nothing.
+func TestLoadDuringUpgrade(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, state.LevelRollouts-1)
+	if f.load("A", change.Edited, "s=1", "k=1").Recorded || f.stored() != "s=1 k=1" || len(f.records()) > 0 {
+		t.Fatalf("the store has %q and the records %s", f.stored(), f.records())
+	}
+	f.command("k")
+	f.setLevel(state.LevelRollouts)
+	f.load("A", change.RecordOnly, "s=1", "k=1")
+	f.load("B", change.RecordOnly, "s=0", "k=1")
+	f.load("A", change.Edited, "s=1", "k=1")
+	f.load("B", change.Edited, "s=0", "k=1")
+	if got := f.stored(); got != "s=1" {
+		t.Errorf("the store has %q", got)
+	}
+	cmd := state.Command{Ops: []state.Op{{Key: resource.Key{Kind: state.Listed, Name: "a"}}}}
+	if cmd.Level() != state.LevelRollouts {
+		t.Errorf("a record needs level %d", cmd.Level())
+	}
+}
+
+func (f *fleet) records() (all []byte) {
+	f.Helper()
+	err := f.store.DB().View(func(r *state.Reader) error {
+		for rec, err := range r.List(state.Listed, "") {
+			if err != nil {
+				return err
+			}
+			all = append(all, rec.Data...)
+		}
+		return nil
+	})
+	if err != nil {
+		f.Fatal(err)
+	}
+	return all
+}
+
+// Apart from ciphertext, the records do not depend on the value of a secret.
+func TestRecordsHideSecrets(t *testing.T) {
+	t.Parallel()
+	var plain []string
+	for _, word := range []string{"x=one", "x=two"} {
+		f := newFleet(t, state.LevelRollouts)
+		f.load("A", change.Edited, word)
+		before, sealed, found := strings.Cut(string(f.records()), `"dg1.`)
+		_, after, _ := strings.Cut(sealed, `"`)
+		if !found {
+			t.Fatalf("no ciphertext in %s", before)
+		}
+		plain = append(plain, before+after)
+	}
+	if plain[0] != plain[1] {
+		t.Errorf("the records differ:\n%s\n%s", plain[0], plain[1])
+	}
+}
+
+// The records do not count for the limit of a transaction.
+func TestLoadAtLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	t.Parallel()
+	f := newFleet(t, state.LevelRollouts)
+	words := make([]string, state.MaxOps)
+	for i := range words {
+		words[i] = fmt.Sprintf("s%d=1", i)
+	}
+	f.load("A", change.Edited, words...)
+	f.command("s7")
+	if skipped := f.load("A", change.Edited, words...).Skipped; len(skipped) != 1 {
+		t.Errorf("%d resources were skipped, want 1", len(skipped))
+	}
+}
+
+func TestFileWarnings(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, state.LevelRollouts)
+	f.load("A", change.Edited, "s=1", "k=1", "x=1", "s2=1")
+	f.load("A", change.Edited, "s=1", "k=1", "x=1")
+	if _, err := f.Plan(change.Strict(f.admin()), fleetChanges([]string{"k"})...); err == nil || !strings.Contains(err.Error(), "f.yaml") {
+		t.Errorf("a strict plan returns %v", err)
+	}
+	for _, tt := range []struct{ command, named string }{
+		{"s=1 k=1 x=1", ""}, // unchanged
+		{"s2=2 s3=1", ""},   // no longer listed, and never listed
+		{"s=2 k x=2", "service default/s, token k, secret default/x"},
+		{"s=2 x=2", ""},
+		{"s=1 k=1", ""},             // back to the file
+		{"x=1", "secret default/x"}, // no oracle for the file's secret
+	} {
+		var want []string
+		if tt.named != "" {
+			want = []string{"the resource file f.yaml defines " + tt.named + "; change the file too, or the next edit of such a resource there undoes this change"}
+		}
+		if diff := cmp.Diff(want, f.command(strings.Fields(tt.command)...)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tt.command, diff)
+		}
+	}
+}
