@@ -88,7 +88,7 @@ func needed(endpoint string) string {
 	switch {
 	case slices.Contains([]string{"/healthz", "/health", "/readyz"}, path), strings.HasPrefix(path, "/console/"):
 		return ""
-	case strings.HasPrefix(path, "/api/v1/token"), slices.Contains([]string{"/cluster/token", "/cluster/backup", "/cluster/restore"}, path):
+	case strings.HasPrefix(path, "/api/v1/token"), slices.Contains([]string{"/cluster/token", "/cluster/backup", "/cluster/restore", "/cluster/restore/preview"}, path):
 		return "admin"
 	case raft && !slices.Contains([]string{"AddVoter", "AddNonvoter", "DemoteVoter", "RemoveServer", "LeadershipTransfer", "LeadershipTransferToServer", "Snapshot", "Shutdown"}, command):
 		return "read*"

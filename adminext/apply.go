@@ -22,6 +22,7 @@ type applied struct {
 
 // applyBody is the data of the answer.
 type applyBody struct {
+	// Index is that of the change in the history; for dry runs, that of the last change before.
 	Index   uint64    `json:"index"`
 	Results []applied `json:"results"`
 }
@@ -65,7 +66,7 @@ func (c *call) applyOrPlan(changes []change.Change, dryRun bool) (body applyBody
 
 // applyBodyOf is the data for changes that were made.
 func applyBodyOf(changes []change.Change, all change.Results) applyBody {
-	body := applyBody{Index: all.Index, Results: []applied{}}
+	body := applyBody{Index: all.Transaction, Results: []applied{}}
 	for i, r := range all.Each {
 		one := outcome(changes[i], r.Created, r.Changed)
 		if r.Object != nil {
@@ -79,7 +80,7 @@ func applyBodyOf(changes []change.Change, all change.Results) applyBody {
 func (c *call) planAll(changes []change.Change) (body applyBody, warnings []string, err error) {
 	plan, err := c.app.Writer().Plan(c.r.Context(), changes...)
 	c.index = max(c.index, plan.Index)
-	body = applyBody{Index: plan.Index, Results: []applied{}}
+	body = applyBody{Index: c.db.VersionOf(plan.Index), Results: []applied{}}
 	for i, p := range plan.Each {
 		one := outcome(changes[i], p.Created, p.Changed)
 		one.Version, one.Fields = p.Version, p.Differences

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/history"
 )
 
 // maxBackup bounds what is taken as a backup, in bytes.
@@ -46,7 +48,7 @@ func (w *laterWriter) begin() {
 	header.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="dgate-%s.backup"`, time.Now().UTC().Format("20060102-150405")))
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("X-DGate-Index", strconv.FormatUint(w.c.index, 10))
+	header.Set("X-DGate-Index", strconv.FormatUint(w.c.shownIndex(), 10))
 	w.c.w.WriteHeader(http.StatusOK)
 }
 
@@ -56,14 +58,70 @@ func (w *laterWriter) Write(data []byte) (int, error) {
 	return w.c.w.Write(data)
 }
 
-// clusterRestore replaces everything with a backup that is the body.
+// clusterRestore replaces everything with a backup that is the body. It warns about the credentials that this revives.
 func clusterRestore(c *call) (*reply, error) {
 	c.audit("restoring a backup")
+	var warnings []string
+	err := c.readBackup(func(body io.Reader) error {
+		// The store reads to the end of the body before it changes anything, so the comparison is done by then.
+		compared, w := io.Pipe()
+		forwarded := make(chan struct{})
+		go func() {
+			defer close(forwarded)
+			tee := &errorKeeper{r: io.TeeReader(body, w)}
+			warnings, _ = history.Revived(c.db, tee) // the store reports a damaged backup
+			_, err := io.Copy(io.Discard, tee)
+			w.CloseWithError(err)
+		}()
+		err := c.app.Operations().Restore(c.r.Context(), compared)
+		_ = compared.Close()
+		<-forwarded
+		return err
+	})
+	if err != nil {
+		return c.done(err)
+	}
+	c.index = c.app.Index()
+	if last, found, err := c.db.LastRestore(); err == nil && found {
+		c.written = c.db.EntryOf(last.Version)
+	}
+	c.warn(warnings)
+	return c.done(nil, warnings...)
+}
+
+// errorKeeper repeats the first error of a reader.
+type errorKeeper struct {
+	r   io.Reader
+	err error
+}
+
+// Read implements [io.Reader].
+func (k *errorKeeper) Read(p []byte) (n int, err error) {
+	if k.err == nil {
+		n, k.err = k.r.Read(p)
+	}
+	return n, k.err
+}
+
+// previewRestore responds with the warnings of a restore, and changes nothing. It has its own path because earlier
+// releases would ignore a query parameter, and restore the backup.
+func previewRestore(c *call) (*reply, error) {
+	var warnings []string
+	err := c.readBackup(func(body io.Reader) (err error) {
+		warnings, err = history.Revived(c.db, body)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return dataReply(http.StatusOK, struct{}{}, warnings), nil
+}
+
+// readBackup passes the request body to read, with the size limit and the deadlines of a backup.
+func (c *call) readBackup(read func(io.Reader) error) error {
 	deadline := http.NewResponseController(c.w)
 	body := http.MaxBytesReader(c.w, c.r.Body, maxBackup)
-	patient := &patientReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()}
-	err := c.app.Operations().Restore(c.r.Context(), io.Reader(patient))
+	err := read(&patientReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
 	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour)) // as in readUpTo
-	c.index = c.app.Index()
-	return c.done(err)
+	return err
 }

@@ -169,7 +169,7 @@ func (c *call) audit(what string, fields ...zap.Field) {
 }
 
 // done answers a change of the cluster with how the node is afterwards.
-func (c *call) done(err error) (*reply, error) {
+func (c *call) done(err error, warnings ...string) (*reply, error) {
 	if err != nil {
 		return nil, clash(err)
 	}
@@ -179,7 +179,7 @@ func (c *call) done(err error) (*reply, error) {
 	}
 	status.Members, _ = c.members() // it has been done, whether the others answer or not
 	status.Next = next(status)
-	return dataReply(http.StatusOK, status, nil), nil
+	return dataReply(http.StatusOK, status, warnings), nil
 }
 
 // clash gives conflicts the status that they have about clusters. Those of resources are answered

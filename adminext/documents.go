@@ -237,7 +237,8 @@ func (c *call) removeAll(of resource.Key) error {
 			return err
 		}
 		result, err := c.app.Writer().Apply(c.r.Context(), changes...)
-		c.index = max(c.index, result.Index)
+		c.written = max(c.written, result.Index)
+		c.warnInHeader(result.Warnings)
 		if err != nil && resource.CodeOf(err) != resource.NotFound { // somebody else removed one of them
 			return err
 		}

@@ -43,6 +43,8 @@ type call struct {
 	r     *http.Request
 	log   *zap.Logger
 	index uint64 // what the answer is at least as new as
+	// written is the log entry of the request's change, if the response may be newer than that.
+	written uint64
 
 	rights rights // of whoever sends the request
 	strict bool   // whether warnings fail a change
@@ -65,7 +67,17 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			c.logInternal(err)
 		}
 	}
-	rep.write(w, c.index)
+	rep.write(w, c.shownIndex())
+}
+
+// shownIndex is the value of X-DGate-Index, in the numbering of the history. After a restore that differs from the
+// log's, which is the only one that a node of an earlier release can wait for.
+func (c *call) shownIndex() uint64 {
+	index := cmp.Or(c.written, c.index)
+	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedLevel() < state.LevelRollouts {
+		return index
+	}
+	return c.db.VersionOf(index)
 }
 
 // logInternal tells the operator what the client is not told.
@@ -166,8 +178,8 @@ func (c *call) open() error {
 		if err != nil {
 			return resource.Errorf(resource.BadRequest, "index must be a number, as in X-DGate-Index")
 		}
-		if err := c.db.Wait(ctx, index); errors.Is(err, context.DeadlineExceeded) {
-			return resource.Errorf(resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.db.Applied(), index)
+		if err := c.db.WaitVersion(ctx, index); errors.Is(err, context.DeadlineExceeded) {
+			return resource.Errorf(resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.shownIndex(), index)
 		} else if err != nil {
 			return err
 		}

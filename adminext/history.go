@@ -205,8 +205,8 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 	if err := change.CheckStrict(c.r.Context(), undo.Warnings); err != nil {
 		return nil, err
 	}
-	body := applyBody{Index: c.index, Results: []applied{}}
 	if len(changes) == 0 {
+		body := applyBody{Results: []applied{}} // any index but 0 could be that of another change
 		return dataReply(http.StatusOK, body, append(undo.Warnings, "there is nothing to undo: everything is as it was before")), nil
 	}
 	origin := c.origin()

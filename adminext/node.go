@@ -51,6 +51,7 @@ var nodePaths = []struct {
 	{[]string{"cluster", "token"}, revealing(clusterToken, "the join token")},
 	{[]string{"cluster", "backup"}, revealing(clusterBackup, "a backup")},
 	{[]string{"cluster", "restore"}, methods{http.MethodPost: {run: clusterRestore, need: administrates, everything: "a restore"}}},
+	{[]string{"cluster", "restore", "preview"}, methods{http.MethodPost: {run: previewRestore, need: administrates, everything: "a restore"}}},
 }
 
 // edge is the role of a node that never votes.

@@ -125,7 +125,7 @@ func (c *call) put(obj resource.Object) (change.Result, error) {
 		return change.Result{}, err
 	}
 	result, err := c.app.Writer().Put(c.r.Context(), obj, cond)
-	c.index = max(c.index, result.Index)
+	c.written = result.Index
 	c.warn(result.Warnings)
 	return result, err
 }
@@ -145,11 +145,16 @@ func (c *call) remove(key resource.Key) error {
 	}
 	result, err := c.app.Writer().Delete(c.r.Context(), key, cond)
 	c.index = max(c.index, result.Index)
-	c.warn(result.Warnings)
-	for _, w := range result.Warnings { // the response has no body
+	c.warnInHeader(result.Warnings)
+	return err
+}
+
+// warnInHeader is warn for a response without a body.
+func (c *call) warnInHeader(warnings []string) {
+	c.warn(warnings)
+	for _, w := range warnings {
 		c.w.Header().Add("X-DGate-Warning", w)
 	}
-	return err
 }
 
 // condition is what the headers of a write demand.

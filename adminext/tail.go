@@ -38,7 +38,7 @@ func watch(c *call) (*reply, error) {
 	header.Set("Content-Type", "application/x-ndjson")
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("X-DGate-Index", strconv.FormatUint(c.index, 10))
+	header.Set("X-DGate-Index", strconv.FormatUint(c.shownIndex(), 10))
 	flush, lines := http.NewResponseController(c.w).Flush, json.NewEncoder(c.w)
 	// It ends with the client or its token, and needs no further answer then.
 	_ = c.app.Tail().Watch(c.r.Context(), filter, func(b tail.Batch) error {

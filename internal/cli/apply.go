@@ -76,12 +76,8 @@ and 2 if a rehearsal found requests that would get a different response.` + file
 				if err := s.confirm(yes); err != nil {
 					return err
 				}
-				index, err := p.apply(cmd.Context(), client, s.warn)
-				if err != nil {
-					return err
-				}
-				_, err = fmt.Fprintf(s.notes(cmd), "applied, at index %d\n", index)
-				return err
+				indexes, err := p.apply(cmd.Context(), client, s.warn)
+				return cmp.Or(err, s.printApplied(cmd, indexes))
 			})
 		},
 	}

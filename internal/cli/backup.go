@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -166,9 +167,13 @@ func (s *session) restoreCommand() *cobra.Command {
 	var identity string
 	var yes bool
 	cmd := &cobra.Command{
-		Use: "restore <file> --yes", Short: "Restore the store from a backup", GroupID: groupNode,
+		Use: "restore <file>", Short: "Restore the store from a backup", GroupID: groupNode,
 		Long: `Replace all stored data with a backup, on all nodes. Cluster membership does not
 change. A corrupt or incomplete backup changes nothing.
+
+Names the keys, tokens and secrets that were deleted or replaced since the backup,
+and that the restore brings back. Without --yes, it does so first, and then asks
+for confirmation in a terminal, or fails without restoring anything.
 
 To decrypt the restored secrets, a node needs the keys that were in use when the
 backup was made: list the old encryption_key after the new one, or put the old
@@ -176,10 +181,15 @@ cluster secret in secret_previous.`,
 		Example: "  " + s.program.Name + " restore dgate.backup --yes\n  " + s.program.Name + " restore dgate.backup.age --identity key.txt --yes",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: fileCompletion,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !yes {
-				return errors.New("restore replaces every resource, document and secret on all nodes; back up the current data, then confirm with --yes")
+			if err := s.checkOutput(nil); err != nil {
+				return err
 			}
-			return s.restore(cmd, args[0], identity)
+			if !yes {
+				if err := s.confirmRestore(cmd, args[0], identity); err != nil {
+					return err
+				}
+			}
+			return s.restore(cmd, args[0], identity, "restore")
 		},
 	}
 	cmd.Flags().StringVar(&identity, "identity", "", "age identity `file` to decrypt the backup with")
@@ -188,11 +198,26 @@ cluster secret in secret_previous.`,
 	return cmd
 }
 
-// restore sends a backup to the server.
-func (s *session) restore(cmd *cobra.Command, name, identity string) error {
-	if err := s.checkOutput(nil); err != nil {
-		return err
+// confirmRestore shows what a restore would revive, and asks for confirmation if it can.
+func (s *session) confirmRestore(cmd *cobra.Command, name, identity string) error {
+	const effect = "restore replaces every resource, document and secret on all nodes"
+	unconfirmed := errors.New(effect + "; back up the current data, then confirm with --yes")
+	err := s.restore(cmd, name, identity, "restore", "preview")
+	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusNotFound {
+		err = errors.New("the server is too old to list the keys and tokens that a restore revives")
 	}
+	if err != nil || name == standard || !isTerminal(s.stdin) {
+		return errors.Join(err, unconfirmed)
+	}
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // a pipe cannot be read again
+		return unconfirmed
+	}
+	fmt.Fprintln(s.stderr, effect)
+	return s.confirm(false)
+}
+
+// restore sends a backup to a path below /cluster, and prints the warnings of the response.
+func (s *session) restore(cmd *cobra.Command, name, identity string, path ...string) error {
 	from := s.stdin
 	if name != standard {
 		f, err := os.Open(filepath.Clean(name))
@@ -211,12 +236,21 @@ func (s *session) restore(cmd *cobra.Command, name, identity string) error {
 		return err
 	}
 	defer client.Close()
-	counting := s.progress("restore")
-	answer, err := client.Upload(cmd.Context(), adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}, io.TeeReader(plain, counting))
+	counting := s.progress(strings.Join(path, " "))
+	answer, err := client.Upload(cmd.Context(), adminclient.Call{Method: http.MethodPost, Path: append([]string{"cluster"}, path...)}, io.TeeReader(plain, counting))
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	counting.end(", at index " + oneLine(answer.Header.Get("X-DGate-Index")))
+	if len(path) > 1 {
+		counting.end("")
+	} else {
+		counting.end(", at index " + oneLine(answer.Header.Get("X-DGate-Index")))
+	}
+	var body struct{ Warnings []string }
+	if err := json.Unmarshal(answer.Body, &body); err != nil {
+		return fmt.Errorf("read response: %w", err)
+	}
+	s.warnAt(body.Warnings, oneLine)
 	return nil
 }
 

@@ -192,21 +192,24 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 	return err
 }
 
-// apply makes the changes of the plan: all or none, or all or none of each part.
-func (p *plan) apply(ctx context.Context, client *adminclient.Client, warn func([]string)) (index uint64, err error) {
+// apply makes the changes of the plan: all or none, or all or none of each part. It returns the indexes of the
+// transactions, also after an error.
+func (p *plan) apply(ctx context.Context, client *adminclient.Client, warn func([]string)) (indexes []uint64, err error) {
 	ops := p.guarded()
 	for i, part := range p.parts {
 		done, err := client.Apply(ctx, pick(ops, part))
 		if err != nil && i > 0 {
-			return 0, fmt.Errorf("%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest", p.refused(err), i+1, len(p.parts))
+			return indexes, fmt.Errorf("%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest", p.refused(err), i+1, len(p.parts))
 		}
 		if err != nil {
-			return 0, p.refused(err)
+			return nil, p.refused(err)
 		}
 		warn(done.Warnings)
-		index = done.Index
+		if differs(done) {
+			indexes = append(indexes, done.Index)
+		}
 	}
-	return index, nil
+	return indexes, nil
 }
 
 // warningsAcrossParts plans the routing changes of all parts together. Parts that are harmless alone can open a

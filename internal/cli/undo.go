@@ -45,6 +45,9 @@ func (u *undoing) run(s *session, cmd *cobra.Command, undo func(dryRun bool) (*a
 		return err
 	}
 	s.warn(effects.Warnings)
+	if !differs(effects) { // it was undone in the meantime
+		return nil
+	}
 	_, err = fmt.Fprintf(s.notes(cmd), "done, at index %d\n", effects.Index)
 	return err
 }
@@ -108,4 +111,17 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 	cmd.Flags().Uint64Var(&version, "to", 0, "`version` to restore: an index shown by history")
 	u.register(s, cmd)
 	return cmd
+}
+
+// printApplied prints the history's index of each batch that changed something.
+func (s *session) printApplied(cmd *cobra.Command, indexes []uint64) error {
+	for _, index := range indexes {
+		if _, err := fmt.Fprintf(s.notes(cmd), "applied, at index %d\n", index); err != nil {
+			return err
+		}
+	}
+	if len(indexes) > 1 {
+		fmt.Fprintf(s.stderr, "these are %d transactions: to undo all, revert each, the last one first\n", len(indexes))
+	}
+	return nil
 }

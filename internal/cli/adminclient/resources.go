@@ -104,10 +104,13 @@ func (c *Client) Documents(ctx context.Context, namespace, collection string, li
 
 // DeleteDocuments removes all documents of a collection.
 func (c *Client) DeleteDocuments(ctx context.Context, namespace, collection string) error {
-	_, err := c.Do(ctx, Call{
+	response, err := c.Do(ctx, Call{
 		Method: http.MethodDelete, Path: []string{"api", "v1", "document"},
 		Query: url.Values{"namespace": {namespace}, "collection": {collection}},
 	})
+	if err == nil {
+		c.warn(response.Header.Values("X-DGate-Warning"))
+	}
 	return err
 }
 
