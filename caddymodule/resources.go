@@ -2,8 +2,12 @@ package caddymodule
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -67,55 +71,126 @@ func expand(option string, values []string) ([]string, error) {
 	return expanded, nil
 }
 
-// store puts the resources of the resource files. If the store cannot take them now, for want of a
-// leader or of space, what was stored before is served, and it is tried again in the background.
+// store loads the resource files. If the store cannot take them now, for want of a leader or of space, what was
+// stored before is served, and it is tried again in the background.
 func (a *App) store(ctx context.Context) error {
-	err := a.put(ctx)
-	if !resource.Passes(err) {
+	restore := a.lastRestore()
+	recorded, err := a.load(ctx, change.Edited)
+	if resource.Passes(err) {
+		a.logger.Error("resource files are not stored yet", zap.Error(err))
+	} else if err != nil || len(a.objects) == 0 {
 		return err
 	}
-	a.logger.Error("resource files are not stored yet", zap.Error(err))
-	retrying, stop := context.WithCancel(a.ctx)
+	background, stop := context.WithCancel(a.ctx)
 	a.stop = stop
-	a.background.Go(func() { a.retry(retrying) })
+	a.background.Go(func() {
+		if err != nil {
+			recorded, err = a.retry(background, change.Edited)
+		}
+		if err == nil {
+			err = a.maintain(background, recorded, restore)
+		}
+		if err != nil && background.Err() == nil && !errors.Is(err, state.ErrClosed) {
+			a.logger.Error("resource files were rejected", zap.Error(err))
+		}
+	})
 	return nil
 }
 
 // retryPause is how long to wait before the resource files are tried again.
 const retryPause = 2 * time.Second
 
-// retry puts the resources until that succeeds, is refused, or ctx is done.
-func (a *App) retry(ctx context.Context) {
+// retry loads the resource files until that succeeds, is rejected, or ctx is done.
+func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	pause := time.NewTicker(retryPause)
 	defer pause.Stop()
 	for {
+		if recorded, err = a.load(ctx, mode); !resource.Passes(err) {
+			return recorded, err
+		}
 		select {
 		case <-pause.C:
 		case <-ctx.Done():
-			return
+			return false, ctx.Err()
 		}
-		err := a.put(ctx)
-		if resource.Passes(err) {
-			continue
-		}
-		if err != nil {
-			a.logger.Error("resource files were rejected", zap.Error(err))
-		}
-		return
 	}
 }
 
-// put stores what the resource files list, where it differs.
-func (a *App) put(ctx context.Context) error {
+// maintain keeps the record of the loaded files usable for the next start, without applying them: it writes the
+// record at the end of a rolling upgrade, and encrypts it again after a restore has replaced the data keys.
+func (a *App) maintain(ctx context.Context, recorded bool, restore string) error {
 	if len(a.objects) == 0 {
 		return nil
 	}
-	results, err := a.Writer().Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changesTo(a.objects)...)
-	if err != nil {
-		return a.refused(err)
+	db := a.node.Store.DB()
+	changes := db.Subscribe(db.Applied())
+	for {
+		var err error
+		if last := a.lastRestore(); !recorded && db.UsedLevel() >= state.LevelRollouts || recorded && last != restore {
+			restore = last
+			recorded, err = a.retry(ctx, change.RecordOnly)
+		}
+		if err == nil {
+			err = awaitSetting(ctx, changes)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	a.warn(results.Warnings)
-	return nil
+}
+
+// awaitSetting returns when a cluster-wide setting, such as the feature level or the last restore, may have changed.
+func awaitSetting(ctx context.Context, sub *state.Subscription) error {
+	isSetting := func(key resource.Key) bool { return key.Kind == state.Setting }
+	for {
+		changes, missed, err := sub.Next(ctx)
+		if err != nil || missed || slices.ContainsFunc(changes, func(c state.Change) bool { return slices.ContainsFunc(c.Keys, isSetting) }) {
+			return err
+		}
+	}
+}
+
+// lastRestore identifies the last restore; it is empty if there was none or the store is not open.
+func (a *App) lastRestore() string {
+	db := a.node.Store.DB()
+	if db == nil {
+		return ""
+	}
+	last, _, _ := db.LastRestore() // load reports a store that cannot be read
+	return last.ID
+}
+
+// load passes the resource files to the store, and logs what it leaves out.
+func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
+	listed := make([]change.Listed, len(a.objects))
+	for i, res := range a.objects {
+		listed[i] = change.Listed{Object: res.Object, File: res.Place[:max(strings.LastIndexByte(res.Place, ':'), 0)]}
+	}
+	loaded, err := a.Writer().Load(state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, listed, mode)
+	if !resource.Passes(err) {
+		a.logSkipped(loaded.Skipped)
+	}
+	if err != nil {
+		return false, a.refused(err)
+	}
+	a.warn(loaded.Warnings)
+	return loaded.Recorded, nil
+}
+
+// logSkipped logs one warning for each file with resources that differ from the stored ones.
+func (a *App) logSkipped(skipped []change.Listed) {
+	byFile := map[string][]string{}
+	for _, l := range skipped {
+		byFile[l.File] = append(byFile[l.File], l.Object.Key().String())
+	}
+	for _, file := range slices.Sorted(maps.Keys(byFile)) {
+		force := "dgate-cli apply -f " + file
+		if len(a.Env) > 0 {
+			force += " --env " + strings.Join(a.Env, ",")
+		}
+		a.logger.Warn("skipping resources that were changed or deleted after this version of them was applied; to apply them, edit them in the file or run the command",
+			zap.String("file", file), zap.Strings("resources", byFile[file]), zap.String("command", force))
+	}
 }
 
 // warn logs what is hardly meant in resource files.

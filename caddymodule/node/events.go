@@ -13,13 +13,13 @@ const changeEvent = "dgate.change_applied"
 
 // announce runs the handlers of the configuration for a change, one after the other. Values of
 // resources are not part of it: an event goes to logs and commands.
-func (c *Config) announce(change state.Change) {
+func (c *Config) announce(change state.Change, version uint64) {
 	if !c.events.ShouldEmit(changeEvent) {
 		return
 	}
 	for i, key := range change.Keys {
 		if !state.Internal(key.Kind) {
-			c.events.Emit(c.ctx, changeEvent, eventData(key, change.Index, change.Deleted[i]))
+			c.events.Emit(c.ctx, changeEvent, eventData(key, version, change.Deleted[i]))
 		}
 	}
 }
@@ -50,7 +50,7 @@ func (n *Node) announceAll(ctx context.Context, sub *state.Subscription) {
 		}
 		for _, change := range changes {
 			if c := n.config(); c != nil && ctx.Err() == nil {
-				c.announce(change)
+				c.announce(change, n.Store.DB().VersionOf(change.Index))
 			}
 		}
 	}

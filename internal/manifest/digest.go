@@ -4,13 +4,18 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Digest identifies what [Load] reads, content of payload files included. It is empty if there is
 // nothing, or something is wrong, which Load will report. It does not depend on the environment,
-// so that a configuration can be adapted elsewhere, and gives away nothing of it.
+// so that a configuration can be adapted elsewhere, and gives away nothing of it. Modification times
+// stand for secrets: those in {file.PATH}, and those written into a resource file.
 func Digest(patterns []string) string {
 	objs, err := Load(patterns, nil)
 	if err != nil || len(objs) == 0 {
@@ -18,12 +23,36 @@ func Digest(patterns []string) string {
 	}
 	h := sha256.New()
 	for _, obj := range objs {
+		file, _ := splitPlace(obj.Place)
+		for _, f := range resource.SecretFields(obj.Object) {
+			if placeholder.ReplaceAllString(*f.Value, "") != "" {
+				*f.Value = strings.Join(placeholder.FindAllString(*f.Value, -1), "") + modified(file)
+			}
+		}
 		data, err := resource.Encode(obj.Object)
 		if err != nil {
 			return ""
 		}
 		item, _ := json.Marshal([]string{obj.Key().Kind, string(data)}) // strings
 		h.Write(item)
+		for _, found := range placeholder.FindAllStringSubmatch(string(data), -1) {
+			if name := found[2]; found[1] == "file" {
+				_ = json.Unmarshal([]byte(`"`+name+`"`), &name) // data is JSON
+				if !filepath.IsAbs(name) {
+					name = filepath.Join(filepath.Dir(file), name)
+				}
+				h.Write([]byte(modified(name)))
+			}
+		}
 	}
 	return hex.EncodeToString(h.Sum(nil)[:8])
+}
+
+// modified returns the modification time of a file, or "" if it is not accessible.
+func modified(name string) string {
+	info, err := os.Stat(name)
+	if err != nil {
+		return ""
+	}
+	return strconv.FormatInt(info.ModTime().UnixNano(), 10)
 }
