@@ -110,8 +110,8 @@ func CanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {
 	return end, err
 }
 
-// catchUp waits until this node has all committed changes.
-func (w *Writer) catchUp(ctx context.Context) (*state.DB, error) {
+// currentDB returns the state once this node has all committed changes.
+func (w *Writer) currentDB(ctx context.Context) (*state.DB, error) {
 	db := w.Store.DB()
 	if db == nil {
 		return nil, resource.Errorf(resource.NoLeader, "the store is not open yet")

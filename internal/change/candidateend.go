@@ -13,7 +13,7 @@ import (
 // Promote makes the changes of a candidate, and removes it, in one command. It returns them with what has become
 // of each.
 func (w *Writer) Promote(ctx context.Context, id string) ([]Change, Results, error) {
-	db, err := w.catchUp(ctx)
+	db, err := w.currentDB(ctx)
 	if err != nil {
 		return nil, Results{}, err
 	}
@@ -37,6 +37,11 @@ func (w *Writer) promote(ctx context.Context, db *state.DB, c *Candidate) ([]Cha
 	if err != nil {
 		return nil, Results{}, changed(err)
 	}
+	files, err := a.fileWarnings(ctx)
+	if err != nil {
+		return nil, Results{}, err
+	}
+	warnings = append(warnings, files...)
 	if err := CheckStrict(ctx, warnings); err != nil {
 		return nil, Results{}, err
 	}
@@ -91,7 +96,7 @@ func changed(err error) error {
 // Advance moves a canary whose step is due to the next share of its schedule, or promotes it after the last. It does
 // nothing if the canary has been adjusted since the caller saw it as seen.
 func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) error {
-	db, err := w.catchUp(ctx)
+	db, err := w.currentDB(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,7 +129,7 @@ const sourceCanary = "canary"
 // EndCandidate removes a candidate.
 func (w *Writer) EndCandidate(ctx context.Context, id string) (index uint64, err error) {
 	for range maxAttempts { // a canary may advance meanwhile
-		db, err := w.catchUp(ctx)
+		db, err := w.currentDB(ctx)
 		if err != nil {
 			return 0, err
 		}

@@ -22,7 +22,7 @@ func (w *Writer) Try(ctx context.Context, c *candidate.Record, changes ...Change
 	if len(changes) >= state.MaxOps {
 		return results, resource.Errorf(resource.TooLarge, "a candidate must have fewer than %d resources", state.MaxOps)
 	}
-	if _, err := w.catchUp(ctx); err != nil { // or it could be out of date from the start
+	if _, err := w.currentDB(ctx); err != nil { // or it could be out of date from the start
 		return results, err
 	}
 	err = w.attempts(ctx, changes, func(a *attempt) error {

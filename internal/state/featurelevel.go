@@ -58,6 +58,9 @@ func levelOfData(key resource.Key, data []byte) int {
 	if key.Kind == Candidate {
 		return levelOfCandidate(data)
 	}
+	if key.Kind == Listed {
+		return LevelRollouts
+	}
 	if k, ok := resource.ByName(key.Kind); ok {
 		return k.LevelOf(data)
 	}

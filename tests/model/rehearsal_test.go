@@ -163,7 +163,7 @@ func (c *testCase) ledgers(t *rapid.T) map[string]int {
 				Data struct{ N int }
 			}
 		}
-		if err := json.Unmarshal([]byte(c.admin(t, http.MethodGet, "/document?collection=ledger&namespace="+namespace, "")), &list); err != nil {
+		if err := json.Unmarshal([]byte(c.admin(t, http.MethodGet, "/document/"+namespace+"/ledger", "")), &list); err != nil {
 			t.Fatal(err)
 		}
 		for _, doc := range list.Data {
