@@ -30,8 +30,8 @@ func TestRehearsalModel(t *testing.T) {
 		addLedgers(t, c.config)
 		data := drawData(t)
 		c.admin(t, http.MethodPost, "/apply", operations(nil, data.resources()))
+		defer c.emptyLedgers(t)
 		c.store(t, c.config)
-		c.emptyLedgers(t)
 		var traffic []request
 		for range rapid.IntRange(8, 24).Draw(t, "requests") {
 			to := c.drawTarget(t)
