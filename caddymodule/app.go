@@ -56,7 +56,7 @@ type App struct {
 	AllowedDomains []string `json:"allowed_domains,omitempty"`
 
 	// Resource files, YAML or JSON; wildcards and placeholders such as `{env.DIR}/*.yaml` are allowed.
-	// New and edited resources are applied at startup and on each reload; nothing is deleted. An invalid
+	// A start applies new and edited resources, and a reload also restores changed ones; nothing is deleted. An invalid
 	// or missing file fails the whole configuration; a wildcard that matches nothing logs a warning.
 	Resources []string `json:"resources,omitempty"`
 

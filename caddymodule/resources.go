@@ -74,8 +74,11 @@ func expand(option string, values []string) ([]string, error) {
 // store loads the resource files. If the store cannot take them now, for want of a leader or of space, what was
 // stored before is served, and it is tried again in the background.
 func (a *App) store(ctx context.Context) error {
-	restore := a.lastRestore()
-	recorded, err := a.load(ctx, change.Edited)
+	restore, mode := a.lastRestore(), change.Edited
+	if a.node.Running() {
+		mode = change.Reloaded
+	}
+	recorded, err := a.load(ctx, mode)
 	if resource.Passes(err) {
 		a.logger.Error("resource files are not stored yet", zap.Error(err))
 	} else if err != nil || len(a.objects) == 0 {
@@ -85,7 +88,7 @@ func (a *App) store(ctx context.Context) error {
 	a.stop = stop
 	a.background.Go(func() {
 		if err != nil {
-			recorded, err = a.retry(background, change.Edited)
+			recorded, err = a.retry(background, mode)
 		}
 		if err == nil {
 			err = a.maintain(background, recorded, restore)

@@ -109,6 +109,9 @@ func (n *Node) Configure(c *Config) error {
 	return nil
 }
 
+// Running reports whether a configuration has started, so that another one is a reload.
+func (n *Node) Running() bool { return n.config() != nil }
+
 // config is the newest configuration whose apps have all started, and that goes on; nil if there is none.
 // What the node does by itself, it does for this one. One that Caddy gives up after that, because
 // something else of it has failed, leaves its place to the one before.

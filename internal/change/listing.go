@@ -142,7 +142,7 @@ func (a *attempt) fileWarnings(ctx context.Context) (warnings []string, err erro
 		if more := len(names) - maxNamed; more > 0 {
 			names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
 		}
-		warnings = append(warnings, fmt.Sprintf("the resource file %s defines %s; change the file too, or the next edit of such a resource there undoes this change",
+		warnings = append(warnings, fmt.Sprintf("the resource file %s defines %s; change the file too, or a later reload of Caddy can undo this change",
 			file, strings.Join(names, ", ")))
 	}
 	return warnings, nil

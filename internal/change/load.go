@@ -19,6 +19,8 @@ type LoadMode int
 const (
 	// Edited applies new and edited resources.
 	Edited LoadMode = iota
+	// Reloaded also restores resources that were changed or deleted since, except credentials.
+	Reloaded
 	// RecordOnly applies nothing, and records that the node has applied the files earlier.
 	RecordOnly
 )
@@ -28,7 +30,8 @@ type Loaded struct {
 	// Skipped are the resources that differ from the stored ones and were not applied. It is also set after an error.
 	Skipped  []Listed
 	Warnings []string
-	// Recorded is false if some member cannot store the record yet. In mode [Edited], all resources were applied then.
+	// Recorded is false if some member cannot store the record yet. Except in mode [RecordOnly], all
+	// resources were applied then.
 	Recorded bool
 }
 
@@ -38,7 +41,8 @@ const maxLoads = 10
 // Load applies the resource files of a node in one transaction. listed is in dependency order. A resource is applied if
 //
 //   - no node has applied this edition of it before,
-//   - the node goes back to it from a later edition, which is a rollback, or
+//   - the node goes back to it from a later edition, which is a rollback,
+//   - the mode is [Reloaded], it is no credential, and no node has applied a later edition, or
 //   - it is missing, is no credential, and a resource that is applied refers to it.
 //
 // So a node that restarts, is new, or catches up with the others' files overwrites nothing.
@@ -101,10 +105,10 @@ func (w *Writer) load(ctx context.Context, node string, listed []Listed, mode Lo
 			return loaded, err
 		}
 		records = l.records
-		if mode == Edited {
+		if mode != RecordOnly {
 			changes, loaded.Skipped = l.split()
 		}
-	case mode == Edited:
+	case mode != RecordOnly:
 		for _, one := range listed {
 			changes = append(changes, Change{Object: one.Object})
 		}

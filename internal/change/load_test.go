@@ -288,10 +288,25 @@ func TestFileWarnings(t *testing.T) {
 	} {
 		var want []string
 		if tt.named != "" {
-			want = []string{"the resource file f.yaml defines " + tt.named + "; change the file too, or the next edit of such a resource there undoes this change"}
+			want = []string{"the resource file f.yaml defines " + tt.named + "; change the file too, or a later reload of Caddy can undo this change"}
 		}
 		if diff := cmp.Diff(want, f.command(strings.Fields(tt.command)...)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.command, diff)
 		}
+	}
+}
+
+// A reload restores what commands have changed, but no credential, and nothing from an outdated file.
+func TestReload(t *testing.T) {
+	f, file := newFleet(t, state.LevelRollouts), []string{"s=1", "r=1", "k=1", "x=1"}
+	f.load("a", change.Edited, file...)
+	f.load("b", change.Edited, file...)
+	f.command("s=2", "r", "k", "x=2")
+	if f.load("a", change.Reloaded, file...); f.stored() != "s=1 r=1 x=2" {
+		t.Errorf("after a reload: %s", f.stored())
+	}
+	f.load("b", change.Reloaded, "s=3", "r=1", "k=1", "x=1")
+	if f.load("a", change.Reloaded, file...); f.stored() != "s=3 r=1 x=2" {
+		t.Errorf("after a reload of an outdated file: %s", f.stored())
 	}
 }

@@ -119,7 +119,7 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 	}
 	before := l.before[name]
 	i, readable := l.find(key, list, public, secret)
-	if i < 0 || l.mode == Edited && list.Editions[i].Serial < before {
+	if i < 0 || l.mode != RecordOnly && list.Editions[i].Serial < before {
 		if !readable {
 			i = -1 // it may be another node's edition, so it stays
 		}
@@ -141,6 +141,7 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 		l.after[name] = max(e.Serial, before)
 		if e.Serial == list.latest().Serial {
 			list.File = it.File
+			return l.mode == Reloaded && !resource.MustKind(it.Object.Key().Kind).Credential, nil
 		}
 	case e.Serial == before:
 		// This fails while the keys of a restored backup are missing. The reload that adds them tries again.
