@@ -63,6 +63,7 @@ type preview struct {
 // conceal makes a change keep the stored secret values, and returns the fields that are therefore not compared.
 func (p *preview) conceal(c *Change) (uncompared []string, err error) {
 	c.Object, c.sealed = resource.Clone(c.Object), map[string]string{}
+	c.Kept = c.Target().Kind == "secret" // the caller may lack the value of a new one
 	obj := c.Object
 	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && d.PrivateKey != resource.Redacted {
 		d.PrivateKey, uncompared = resource.Redacted, []string{"key"} // validation would match it with the certificate

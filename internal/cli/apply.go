@@ -152,7 +152,11 @@ func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use 
 		status.set("reading files")
 	}
 	getenv := func(name string) (string, bool) { value := s.program.Getenv(name); return value, value != "" }
-	files, err := manifest.Reader{Env: getenv, Listed: f.env, Namespace: s.flags.namespace, Stdin: s.stdin, MaxSize: manifest.MaxExport}.Read(names)
+	reader := manifest.Reader{Env: getenv, Listed: f.env, Namespace: s.flags.namespace, Stdin: s.stdin, MaxSize: manifest.MaxExport}
+	files, err := reader.Read(names)
+	if err != nil && !slices.Contains(names, manifest.Stdin) {
+		files, err = s.readForReview(cmd, reader, names, err)
+	}
 	status.clear()
 	if err != nil {
 		return err

@@ -50,6 +50,8 @@ type Reader struct {
 	// WithoutSecrets accepts variables and files that are missing or empty in secrets, keys, tokens and certificates.
 	// The resources are then good for validation only: see [Files.Missing].
 	WithoutSecrets bool
+	// NeedsCertificates exempts certificates from that, because a plan would show their removal.
+	NeedsCertificates bool
 	// MaxSize bounds each file, in bytes. Default: [MaxFile].
 	MaxSize int64
 	// Namespace is that of resources that name none. Default: [resource.DefaultNamespace].

@@ -132,7 +132,8 @@ func (l *loader) fillText(f *resource.Field, text string) (string, error) {
 	filled := known.ReplaceAllStringFunc(text, func(found string) string {
 		parts := known.FindStringSubmatch(found)
 		value, err := l.valueOf(f, parts[1], parts[2])
-		if f.Quiet && l.reader.WithoutSecrets && (errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)) {
+		optional := f.Quiet && l.reader.WithoutSecrets && (f.Name != "cert" || !l.reader.NeedsCertificates)
+		if optional && (errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)) {
 			l.missing = append(l.missing, found)
 			return standIn(err)
 		}
