@@ -19,7 +19,7 @@ var Methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT
 
 func (r *Route) checkMethods() []error {
 	if len(r.Methods) == 0 {
-		return []error{&FieldError{Field: "methods", Problem: "are required", Sentence: "route must have at least one method"}}
+		return []error{&FieldError{Field: "methods", Problem: "must not be empty; omit the field for all methods", Sentence: "route must have at least one method"}}
 	}
 	if slices.Contains(r.Methods, "*") {
 		if len(r.Methods) > 1 {
@@ -45,7 +45,9 @@ func (r *Route) checkMethods() []error {
 func isToken(s string) bool { return len(s) <= maxMethod && httpguts.ValidHeaderFieldName(s) }
 
 // AnyMethod tells that the route answers every method.
-func (r *Route) AnyMethod() bool { return len(r.Methods) == 1 && r.Methods[0] == "*" }
+func (r *Route) AnyMethod() bool {
+	return len(r.Methods) == 1 && r.Methods[0] == "*" || r.Methods == nil
+}
 
 // Answers tells that the route answers a method.
 func (r *Route) Answers(method string) bool {

@@ -16,12 +16,16 @@ var namespaceKind = Kind{
 	Stage: StageFirst,
 }
 
+// ErrorsJSON is the value of [Namespace.Errors] for problem details (RFC 9457).
+const ErrorsJSON = "json"
+
 // Namespace separates the resources of one tenant or product from those of others.
 // Its fields are described by their help tags.
 type Namespace struct {
 	Name        string          `json:"name" dgate:"required" help:"Name of the namespace."`
 	Tags        []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	StrictPaths bool            `json:"strictPaths,omitempty" dgate:"level=8" help:"Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore."`
+	Errors      string          `json:"errors,omitempty" dgate:"level=12" help:"json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds."`
 	Use         json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta        `json:"-"`
 }
@@ -35,7 +39,11 @@ func (n *Namespace) SetKey(k Key) { n.Name = k.Name }
 // Validate implements [Object].
 func (n *Namespace) Validate() error {
 	n.Tags = unique(n.Tags)
-	return errors.Join(append(append(checkTags(n.Tags), checkName("name", n.Name)), append(checkUse(&n.Use), noModules(n.Use)...)...)...)
+	errs := append(checkTags(n.Tags), checkName("name", n.Name))
+	if n.Errors != "" && n.Errors != ErrorsJSON {
+		errs = append(errs, Invalid("errors", n.Errors, "must be json; omit the field to leave errors to Caddy"))
+	}
+	return errors.Join(append(errs, append(checkUse(&n.Use), noModules(n.Use)...)...)...)
 }
 
 // References implements [Object]: a namespace needs nothing.

@@ -1,15 +1,17 @@
 package resource
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 )
 
 var routeKind = Kind{
 	Name: "route", Plural: "routes", Aliases: []string{"rt"}, Scope: InNamespace, Routed: true, MaxBody: smallBody,
-	Help: "Paths and methods to match, the service to proxy to, and the modules to run.",
+	Help: "Hosts, paths and methods to match, the service to proxy to, and the modules to run.",
 	New:  func() Object { return new(Route) },
 	Examples: map[string][]string{
 		"create": {"hi paths=/hi,/hi/{id} methods=GET,POST modules=hi"},
@@ -24,13 +26,19 @@ const MaxPaths = 256
 // MaxModules is how many modules one route may list.
 const MaxModules = 64
 
+// MaxWhen is the maximum length of a route's condition, in bytes.
+const MaxWhen = 4096
+
 // Route connects requests to a service, to modules, or to both. Its fields are described by their help tags.
 type Route struct {
 	Name         string          `json:"name" dgate:"required" help:"Name of the route."`
+	Hosts        []string        `json:"hosts,omitempty" dgate:"level=12" help:"Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace."`
 	Paths        []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*."`
-	Methods      []string        `json:"methods" dgate:"required" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
+	Methods      []string        `json:"methods" dgate:"default=*" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
+	When         string          `json:"when,omitempty" dgate:"level=12" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
 	PreserveHost bool            `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's."`
 	StripPath    bool            `json:"stripPath" help:"Remove the matched part of the path before proxying."`
+	Rewrite      string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
 	Service      string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
 	Namespace    string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
 	Modules      []string        `json:"modules,omitempty" help:"Modules: the first is the entry whose hooks run, the others can be imported."`
@@ -47,6 +55,9 @@ func (r *Route) SetKey(k Key) { r.Namespace, r.Name = k.Namespace, k.Name }
 
 // Validate implements [Object].
 func (r *Route) Validate() error {
+	if r.Methods == nil {
+		r.Methods = []string{"*"} // which every release can read
+	}
 	for i, m := range r.Methods {
 		if upper := strings.ToUpper(m); upper != m {
 			r.Methods = slices.Clone(r.Methods) // they may be a list that others read
@@ -57,7 +68,7 @@ func (r *Route) Validate() error {
 	r.Modules, r.Tags = unique(r.Modules), unique(r.Tags)
 	errs := checkScoped(r.Name, r.Namespace, r.Tags)
 	errs = append(errs, r.checkPaths()...)
-	errs = append(errs, r.checkMethods()...)
+	errs = slices.Concat(errs, r.checkMethods(), r.checkHosts(), r.checkWhen(), r.checkRewrite())
 	if r.Service != "" {
 		errs = append(errs, checkName("service", r.Service))
 	}
@@ -93,6 +104,16 @@ func (r *Route) checkPaths() []error {
 	return errs
 }
 
+func (r *Route) checkWhen() []error {
+	switch {
+	case len(r.When) > MaxWhen:
+		return one("when", "must not be longer than %d bytes", MaxWhen)
+	case r.When != "" && strings.TrimSpace(r.When) == "":
+		return one("when", "must be an expression, such as header({'X-Beta': '1'})")
+	}
+	return nil
+}
+
 // References implements [Object].
 func (r *Route) References() []Reference {
 	refs := []Reference{namespaceRef(r.Namespace)}
@@ -110,19 +131,37 @@ func (r *Route) References() []Reference {
 	return append(refs, ServiceUses(r)...)
 }
 
-// Claims implements [Object]: every method and pattern belongs to one route of the namespace. Of methods
-// that not every version of the program knows, "*" claims none: a route that names one goes before.
+// Claims implements [Object]: each combination of host, method, pattern and condition belongs to one route of the
+// namespace. "*" claims only the standard methods: a route that names another one takes precedence.
 func (r *Route) Claims() []Claim {
 	var claims []Claim
 	methods := r.Methods
 	if r.AnyMethod() {
 		methods = Methods
 	}
-	for i, path := range r.Paths {
-		shape := ParsePattern(path).shape
-		for _, m := range methods {
-			claims = append(claims, Claim{Field: index("paths", i), Token: m + " " + shape, Text: m + " " + path})
+	for _, scope := range r.scopes() {
+		for i, path := range r.Paths {
+			shape := ParsePattern(path).shape
+			for _, m := range methods {
+				claims = append(claims, Claim{Field: index("paths", i), Token: m + " " + shape + scope.Token, Text: m + " " + path + scope.Text})
+			}
 		}
 	}
 	return claims
+}
+
+// scopes returns, for each host, what the host and the condition add to a claim. No pattern contains a line feed.
+func (r *Route) scopes() []Claim {
+	var when Claim
+	if r.When != "" {
+		when = Claim{Token: fmt.Sprintf("\nwhen %x", sha256.Sum256([]byte(r.When))), Text: " with the same condition"}
+	}
+	if len(r.Hosts) == 0 {
+		return []Claim{when}
+	}
+	scopes := make([]Claim, len(r.Hosts))
+	for i, host := range r.HostPatterns() {
+		scopes[i] = Claim{Token: "\nhost " + host.Text + when.Token, Text: " on " + r.Hosts[i] + when.Text}
+	}
+	return scopes
 }

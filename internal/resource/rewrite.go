@@ -1,0 +1,107 @@
+package resource
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// Rewrite is the parsed field rewrite of a route: literal text with a parameter between each two.
+type Rewrite struct {
+	// Literals are percent-encoded. There is one more of them than of Params.
+	Literals []string
+	// Params are the names of parameters; "*" is the wildcard.
+	Params []string
+}
+
+// ParseRewrite parses a template such as /v2/users/{id}/{*}. The error completes a sentence that begins with the field.
+func ParseRewrite(template string) (rw Rewrite, err error) {
+	switch {
+	case !strings.HasPrefix(template, "/"):
+		return rw, errors.New("must begin with a slash")
+	case len(template) > maxPattern:
+		return rw, fmt.Errorf("must not be longer than %d bytes", maxPattern)
+	case urlpath.HasDots(template):
+		return rw, errors.New("must not have the segments . and ..")
+	}
+	for rest, more := template, true; more; {
+		var literal, name string
+		literal, rest, more = strings.Cut(rest, "{")
+		if literal, err = escapeLiteral(literal); err != nil {
+			return rw, err
+		}
+		rw.Literals = append(rw.Literals, literal)
+		if !more {
+			break
+		}
+		name, rest, more = strings.Cut(rest, "}")
+		if !more || name == "" || strings.ContainsAny(name, "{:") {
+			return rw, errors.New("must write a parameter as {name} and the wildcard as {*}")
+		}
+		rw.Params = append(rw.Params, name)
+	}
+	return rw, nil
+}
+
+// escapeLiteral percent-encodes what a path cannot contain, and keeps existing escapes.
+func escapeLiteral(literal string) (string, error) {
+	switch _, err := url.PathUnescape(literal); {
+	case err != nil:
+		return "", errors.New("must write a percent sign as %25")
+	case strings.ContainsAny(literal, "?#"):
+		return "", errors.New("must be a path without a query or fragment; the client's query is kept, and the URL of the service can add to it")
+	case strings.ContainsAny(literal, "*}"):
+		return "", errors.New("must write a parameter as {name} and the wildcard as {*}")
+	case strings.ContainsFunc(literal, func(r rune) bool { return r < ' ' || r == 0x7f }):
+		return "", errors.New("must not have control characters")
+	}
+	var b strings.Builder
+	for _, c := range []byte(literal) {
+		if c > '~' || strings.IndexByte(" \"<>\\^`|", c) >= 0 {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return b.String(), nil
+}
+
+func (r *Route) checkRewrite() (errs []error) {
+	if r.Rewrite == "" {
+		return nil
+	}
+	if r.StripPath {
+		errs = one("rewrite", "cannot be combined with stripPath; /{*} keeps only what the wildcard matched")
+	}
+	if r.Service == "" {
+		errs = append(errs, one("rewrite", "needs a service, because it changes only the path that is sent upstream")...)
+	}
+	rw, err := ParseRewrite(r.Rewrite)
+	if err != nil {
+		return append(errs, Invalid("rewrite", r.Rewrite, "%s", err))
+	}
+	for _, path := range r.Paths {
+		have := patternParams(path)
+		if i := slices.IndexFunc(rw.Params, func(name string) bool { return !slices.Contains(have, name) }); i >= 0 {
+			errs = append(errs, Invalid("rewrite", r.Rewrite, "must not use {%s}, which path %s does not have", rw.Params[i], path))
+		}
+	}
+	return errs
+}
+
+// patternParams returns the names of a pattern's parameters, and "*" for its wildcard.
+func patternParams(pattern string) (names []string) {
+	for {
+		start := strings.IndexAny(pattern, "{*")
+		if start < 0 {
+			return names
+		}
+		end := start + variableEnd(pattern[start:])
+		name, _, _ := strings.Cut(strings.Trim(pattern[start:end], "{}"), ":")
+		names, pattern = append(names, name), pattern[end:]
+	}
+}

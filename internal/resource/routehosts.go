@@ -1,0 +1,59 @@
+package resource
+
+import "strings"
+
+// MaxHostPaths limits the product of a route's hosts and patterns, because each pair is indexed.
+const MaxHostPaths = 2048
+
+func (r *Route) checkHosts() (errs []error) {
+	if r.Hosts = unique(r.Hosts); len(r.Hosts) == 0 {
+		r.Hosts = nil
+	}
+	if len(r.Hosts)*max(len(r.Paths), 1) > MaxHostPaths {
+		return one("hosts", "must not make more than %d combinations with paths; split the route", MaxHostPaths)
+	}
+	seen := map[string]string{}
+	for i, host := range r.Hosts {
+		p, problem := parseRouteHost(host)
+		if twin, ok := seen[p.Text]; ok && problem == "" {
+			problem = "is the same host as " + twin
+		}
+		if problem != "" {
+			errs = append(errs, Invalid(index("hosts", i), host, "%s", problem))
+			continue
+		}
+		seen[p.Text] = host
+	}
+	return errs
+}
+
+// parseRouteHost parses an exact name or a wildcard. The text of a wildcard begins with a dot; that of a name never does.
+func parseRouteHost(host string) (p HostPattern, problem string) {
+	const forms = "must be a name such as example.com or a wildcard such as *.example.com"
+	name := strings.TrimPrefix(host, "*.")
+	switch {
+	case host == "*":
+		return p, forms + "; omit hosts to match all"
+	case name == "", name[0] == '.', strings.ContainsAny(name, "*/,"), strings.Contains(name, ".."):
+		return p, forms
+	}
+	p, err := ParseHostPattern(host)
+	switch {
+	case err != nil:
+		return p, forms
+	case p.HasPort(), p.Form == HostSuffix && strings.Contains(name, ":"):
+		return p, "must not have a port, because hosts are compared without it"
+	case p.Warning() != "", p.Form == HostExact && p.Text[0] == '.':
+		return p, forms
+	}
+	return p, ""
+}
+
+// HostPatterns returns the parsed hosts of a valid route. Each is a [HostExact] or a [HostSuffix].
+func (r *Route) HostPatterns() (patterns []HostPattern) {
+	for _, host := range r.Hosts {
+		p, _ := ParseHostPattern(host)
+		patterns = append(patterns, p)
+	}
+	return patterns
+}
