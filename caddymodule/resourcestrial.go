@@ -58,8 +58,11 @@ func (a *App) complete() []change.Change {
 		return changesTo(a.objects)
 	}
 	known := map[resource.Key]bool{{Kind: "namespace", Name: resource.DefaultNamespace}: true}
+	for _, res := range a.objects {
+		known[res.Key()] = true
+	}
 	var changes []change.Change
-	for _, res := range a.objects { // in the order of their dependencies
+	for _, res := range a.objects {
 		missing := false
 		for _, ref := range res.References() {
 			if !known[ref.Target] {
@@ -71,7 +74,6 @@ func (a *App) complete() []change.Change {
 		if !missing {
 			changes = append(changes, change.Change{Object: res.Object, Kept: true})
 		}
-		known[res.Key()] = true
 	}
 	return changes
 }

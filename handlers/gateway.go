@@ -40,8 +40,8 @@ type App interface {
 	Site(ctx context.Context, modules []*resource.Module, namespace string, limits *Limits) (*gateway.Site, error)
 }
 
-// Gateway routes requests with the resources of the dgate app. The host's domain selects the namespace, and method
-// and path select a route in it. The route's policies and modules run, and the request is proxied to its service. The
+// Gateway routes requests with the resources of the dgate app. The host's domain selects the namespace, and host,
+// method, path and conditions select a route in it. The route's policies and modules run, and the request is proxied to its service. The
 // status is 404 if no route matches, 405 if only the method does not, and 403 for a host outside allowed_domains.
 // Over TLS it is 421 for a host whose certificate belongs to a deleted domain.
 //

@@ -54,6 +54,19 @@ func (*Policies) Warnings(steps []resource.Step, names []string, routed func(pat
 	return chain.Lint(steps, names, policy.LintContext{Routed: routed})
 }
 
+// TryCondition implements [gateway.Conditions].
+func (p *Policies) TryCondition(when string) (warnings []string, err error) {
+	return p.chains.TryCondition(when)
+}
+
+// Holds implements [gateway.Conditions].
+func (p *Policies) Holds(condition *gateway.Chain, r *http.Request, as gateway.Reading) (bool, error) {
+	return p.chains.Holds(condition, r, as)
+}
+
+// LiveInput implements [gateway.Conditions].
+func (p *Policies) LiveInput(condition *gateway.Chain) string { return p.chains.LiveInput(condition) }
+
 // Keep implements [gateway.Policies].
 func (p *Policies) Keep(chains []*gateway.Chain) { p.chains.Keep(chains) }
 

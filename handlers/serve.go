@@ -28,7 +28,7 @@ type routing struct {
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
-func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
+func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	out := &request.Writer{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, Headers: h.headers, Request: r}
 	route, r := h.match(r)
 	if h.fallsThrough(route.Err) {
@@ -36,11 +36,16 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		return next.ServeHTTP(w, r)
 	}
 	route.state.State.Watched = h.app.Gateway().Tail.Watched()
+	var err error
 	defer func() { h.record(&route, r, out.FinalStatus(err), err) }()
-	if err := h.run(&route, out, r); err != nil {
+	if err = h.run(&route, out, r); err != nil {
 		out.AddGlobalHeaders()
+		if h.writeProblem(&route, out, r, err) {
+			return nil
+		}
 		request.LogHandledError(h.logger, r, route.state, err)
-		return request.HandlerError(out, err, h.debug)
+		err = request.HandlerError(out, err, h.debug)
+		return err
 	}
 	out.Complete = true
 	return nil
@@ -81,6 +86,9 @@ func (h *Gateway) fallsThrough(err error) bool {
 // run sends a request through the policies and hooks of its route, and to its upstream.
 func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) error {
 	if route.Err != nil {
+		if cors, _ := route.Match.JSONErrors(); cors != nil { // without a response to its preflight, a page cannot read the error
+			return h.app.Policies().chains.ServeCORS(cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return route.Err }))
+		}
 		return route.Err
 	}
 	gw, match, client := h.app.Gateway(), route.Match, request.ClientIP(r)
@@ -99,6 +107,23 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 	return h.app.Policies().Serve(match, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		return gw.Serve(w, r, match, client, &request.StateOf(r).Trace, h.app.Proxy()) // r may be a detached copy
 	}))
+}
+
+// writeProblem responds to an error if the namespace has errors: json, and reports whether it has.
+func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Request, err error) bool {
+	cors, ok := route.Match.JSONErrors()
+	status := request.StatusOf(err)
+	if !ok || w.Status != 0 || status < http.StatusBadRequest || status == gateway.StatusClientClosed {
+		return false
+	}
+	request.LogError(h.logger, r, route.state, err)
+	request.SetErrorHeaders(w.Header(), err, h.debug)
+	if cors != nil && route.Err == nil && r.Method != http.MethodOptions && !request.HasCORS(w.Header()) { // the chain has ended before its cors step
+		// The step sets its headers and returns the nil of this handler.
+		_ = h.app.Policies().chains.ServeCORS(cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }))
+	}
+	request.WriteProblem(w, r, status)
+	return true
 }
 
 // record reports a finished request to the metrics, the candidate and tail.

@@ -55,6 +55,7 @@ func (c *copier) gather(module *resource.Module) error {
 		}
 	}
 	routed := false
+	var holder resource.Key // a namespace or a service that lists the module
 	for key, err := range c.reader.Referrers(module.Key()) {
 		if err != nil {
 			return err
@@ -64,12 +65,22 @@ func (c *copier) gather(module *resource.Module) error {
 			if err := c.add(key); err != nil {
 				return err
 			}
+		} else if holder.Kind == "" {
+			holder = key
 		}
 	}
 	if routed {
 		return nil
 	}
-	return c.addRoute(module)
+	if err := c.addRoute(module); err != nil || holder.Kind == "" {
+		return err
+	}
+	c.own.Modules = nil // the module runs as a step, with its options
+	err := c.add(holder)
+	if service, ok := c.found[holder].(*resource.Service); ok {
+		c.own.Use = service.Use
+	}
+	return err
 }
 
 // add copies a resource, and what it refers to.

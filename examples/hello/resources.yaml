@@ -1,5 +1,8 @@
 # Applied at every start and reload. The resources listed here overwrite changes made at run time;
 # other resources are kept.
+namespaces:
+  - name: default
+    errors: json # 404, 502 and other errors of the gateway have a JSON body
 services:
   - name: greeter
     urls: [http://localhost:8081]

@@ -38,18 +38,17 @@ It covers all namespaces that you may read, or the one given with -n.`,
 }
 
 func (s *session) printAudit(report audit.Report) error {
-	const shownHosts = 3
 	hosts := map[string]string{}
 	for _, n := range report.Namespaces {
-		if more := len(n.Hosts) - shownHosts; more > 0 {
-			n.Hosts = append(n.Hosts[:shownHosts], fmt.Sprintf("+%d", more))
-		}
-		hosts[n.Name] = strings.Join(n.Hosts, ",")
+		hosts[n.Name] = hostList(n.Hosts)
 	}
 	w := tabwriter.NewWriter(s.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ACCESS\tHOSTS\tMETHODS\tPATH\tROUTE\tGUARDS")
 	for _, e := range report.Endpoints {
-		cells := []string{e.Access, hosts[e.Namespace], strings.Join(e.Methods, ","), e.Path, e.Namespace + "/" + e.Route, guardList(e.Guards)}
+		if e.When != "" {
+			e.Path += " when " + shorten(e.When)
+		}
+		cells := []string{e.Access, cmp.Or(hostList(e.Hosts), hosts[e.Namespace]), strings.Join(e.Methods, ","), e.Path, e.Namespace + "/" + e.Route, guardList(e.Guards)}
 		for i, text := range cells {
 			cells[i] = cmp.Or(oneLine(text), "-")
 		}
@@ -62,6 +61,14 @@ func (s *session) printAudit(report audit.Report) error {
 		fmt.Fprintln(w, "note: the changes of the candidate are not listed, and a canary serves them to some clients")
 	}
 	return w.Flush()
+}
+
+func hostList(hosts []string) string {
+	const shown = 3
+	if len(hosts) > shown {
+		return fmt.Sprintf("%s,+%d", strings.Join(hosts[:shown], ","), len(hosts)-shown)
+	}
+	return strings.Join(hosts, ",")
 }
 
 func guardList(guards []audit.Guard) string {

@@ -21,7 +21,7 @@ func (s *session) explainCommand() *cobra.Command {
 		Long: `Explain how a request would be routed: its domain, namespace, route, steps and
 upstream URL. Near matches are listed with the reason why they do not apply.
 
-No request is sent and no script runs. Step conditions are evaluated against the
+No request is sent and no script runs. Conditions are evaluated against the
 original request, without changes made by earlier steps.`,
 		Example:           "  " + s.program.Name + " explain GET shop.example.com/cart/7 -H 'Accept: text/html'",
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -60,7 +60,11 @@ func explained(a explain.Answer) string {
 		}
 		row("namespace", cmp.Or(a.Namespace, "none"), a.Because)
 		if a.Route != nil {
-			row("route", a.Route.Name, strings.Join(a.Route.Methods, ",")+" "+a.Route.Path)
+			matched := strings.Join(a.Route.Methods, ",") + " " + a.Route.Host + a.Route.Path
+			if a.Route.When != "" {
+				matched += " when " + a.Route.When
+			}
+			row("route", a.Route.Name, matched)
 		}
 		for i, step := range a.Steps {
 			row(fmt.Sprintf("step %d", i+1), stepName(step), stepState(step))

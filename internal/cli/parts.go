@@ -72,10 +72,16 @@ func divide(ops []adminclient.Operation) (division, error) {
 	d.begin()
 	for t, numbers := range turns {
 		for _, i := range numbers {
-			if t > 0 && !d.fits(i) {
+			if d.sent[i] {
+				continue
+			}
+			together := d.withModules(i)
+			if t > 0 && !d.fits(together) {
 				d.begin()
 			}
-			d.add(i)
+			for _, n := range together {
+				d.add(n)
+			}
 		}
 	}
 	return d.division, nil
@@ -87,13 +93,30 @@ func (d *divider) begin() {
 	d.there, d.size = map[int]bool{}, 0
 }
 
-// fits tells whether there is room in the last part for an operation, and for its ground.
-func (d *divider) fits(i int) bool {
-	size, ground := d.size+d.sizes[i], d.needed(i)
-	for _, n := range ground {
+// withModules returns an operation, followed by those that are still to put the modules in its steps. Namespaces and
+// services come before modules.
+func (d *divider) withModules(i int) []int {
+	together := []int{i}
+	if holder, ok := d.ops[i].Put.(resource.PolicyHolder); ok {
+		for _, ref := range resource.ModuleUses(holder) {
+			if n, ok := d.puts[ref.Target]; ok && !d.sent[n] && !slices.Contains(together, n) {
+				together = append(together, n)
+			}
+		}
+	}
+	return together
+}
+
+// fits tells whether there is room in the last part for some operations, and for their ground.
+func (d *divider) fits(together []int) bool {
+	size, all := d.size, slices.Clone(together)
+	for _, i := range together {
+		all = append(all, d.needed(i)...)
+	}
+	for _, n := range all {
 		size += d.sizes[n]
 	}
-	return len(d.there) == 0 || len(d.there)+len(ground) < maxOperations && size <= maxResources
+	return len(d.there) == 0 || len(d.there)+len(all) <= maxOperations && size <= maxResources
 }
 
 func (d *divider) add(i int) {

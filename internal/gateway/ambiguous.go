@@ -1,25 +1,25 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
 	"unsafe"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
 // checkAmbiguity returns a 400 error if an upstream may take the request for one of another route, which has a
 // guard that the matched route lacks. path is the normal form of the path that c has matched.
-func (rt *router) checkAmbiguity(b *lookupBuffers, m *Match, c *claim, method, path string) error {
+func (s *search) checkAmbiguity(m *Match, c *claim, method, path string) error {
 	if upper := strings.ToUpper(method); upper != method { // some frameworks accept "get"
-		method, c = upper, rt.lookup(b, upper, path)
+		method, c = upper, s.lookup(upper, path)
 	}
-	if err := rt.checkReading(b, m, c, method, path); err != nil || !m.ambiguous() {
+	if err := s.checkReading(m, c, method, path); err != nil || !m.ambiguous() {
 		return err
 	}
-	if !rt.hasOtherGuards(m.Plan) {
+	if !s.hasOtherGuards(m.Plan) {
 		return nil
 	}
 	readings, err := m.readings()
@@ -28,55 +28,107 @@ func (rt *router) checkAmbiguity(b *lookupBuffers, m *Match, c *claim, method, p
 	}
 	for _, reading := range readings {
 		reading = urlpath.Normalize(reading)
-		if err := rt.checkReading(b, m, rt.lookup(b, method, reading), method, reading); err != nil {
+		s.reading = keepDots(reading)
+		if err := s.checkReading(m, s.lookup(method, reading), method, reading); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// keepDots hides the dot segments of a path from Caddy's matchers, which resolve them. An upstream may take them literally.
+func keepDots(path string) string { return strings.ReplaceAll(path, "/..", "/%2E%2E") }
+
 // checkReading checks one reading of the request's path. owner is the claim that would serve it, or nil.
-func (rt *router) checkReading(b *lookupBuffers, m *Match, owner *claim, method, path string) error {
+func (s *search) checkReading(m *Match, owner *claim, method, path string) error {
+	if err := m.checkOwner(owner, method, path); err != nil || !s.strict {
+		return err
+	}
+	if c := s.looseMatch(m.Plan, owner, method, path); c != nil {
+		return fail(http.StatusBadRequest, "ambiguous path (strictPaths): an upstream may match %q with %s, for which route %s requires %s",
+			m.path, c.plan.route.Paths[c.index], c.plan.route.Name, missingGuard(m.Plan, c.plan))
+	}
+	if len(s.pathConditions) == 0 {
+		return nil
+	}
+	return s.checkSpellings(m, method, path)
+}
+
+// checkOwner returns a 400 error if the claim, which may be nil, has a guard that the matched route lacks.
+func (m *Match) checkOwner(owner *claim, method, path string) error {
 	if owner != nil {
 		if g := missingGuard(m.Plan, owner.plan); g != nil {
 			return fail(http.StatusBadRequest, "ambiguous path: an upstream may read %q as %s %q, for which route %s requires %s",
 				m.path, method, path, owner.plan.route.Name, g)
 		}
 	}
-	if !rt.strict {
-		return nil
+	return nil
+}
+
+// maxSpellings bounds the lookups for one reading of a path.
+const maxSpellings = 16
+
+// checkSpellings repeats a lookup with the letter case and the trailing slash that the conditions of its routes name.
+// Only the conditions see these spellings; looseMatch covers the patterns.
+func (s *search) checkSpellings(m *Match, method, path string) error {
+	defer func(reading string) { s.reading = reading }(s.reading)
+	spellings := []string{cmp.Or(s.reading, s.request.URL.Path)}
+	for _, c := range s.pathConditions {
+		for _, spelling := range c.spellings(spellings[0]) {
+			if len(spellings) <= maxSpellings && !slices.Contains(spellings, spelling) {
+				spellings = append(spellings, spelling)
+			}
+		}
 	}
-	if c := rt.looseMatch(b, m.Plan, owner, method, path); c != nil {
-		return fail(http.StatusBadRequest, "ambiguous path (strictPaths): an upstream may match %q with %s, for which route %s requires %s",
-			m.path, c.plan.route.Paths[c.index], c.plan.route.Name, missingGuard(m.Plan, c.plan))
+	if len(spellings) > maxSpellings && s.hasOtherGuards(m.Plan) {
+		return fail(http.StatusBadRequest, "ambiguous path: upstreams may read %q in too many ways", m.path)
+	}
+	for _, s.reading = range spellings[1:] {
+		if err := m.checkOwner(s.lookup(method, path), method, s.reading); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 // looseMatch returns a claim with a guard that p lacks, which would compete with owner for the path if letter
 // case and a trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*.
-// It follows a lookup of the same path, whose folded form it takes from b.
-func (rt *router) looseMatch(b *lookupBuffers, p *Plan, owner *claim, method, path string) (found *claim) {
+// It follows a lookup of the same path, whose folded form it takes from s.
+func (s *search) looseMatch(p *Plan, owner *claim, method, path string) (found *claim) {
 	visit := func(c *claim) {
-		if found != nil || missingGuard(p, c.plan) == nil || owner != nil && pathtree.Compare(c.matcher, owner.matcher) > 0 {
+		if found != nil || missingGuard(p, c.plan) == nil || owner != nil && compareReach(c, owner) > 0 {
 			return
 		}
 		if route := c.plan.route; !route.Answers(method) && (method != http.MethodHead || !route.Answers(http.MethodGet)) {
 			return
 		}
-		folded := unsafe.String(unsafe.SliceData(b.folded), len(b.folded)) // nothing reads the values of this match
-		if b.matches(c.folded(), folded) && !b.matches(c.matcher, path) {
+		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded)) // nothing reads the values of this match
+		if s.matches(c.folded(), folded) && !s.matches(c.matcher, path) && s.mayHold(c, method, path) {
 			found = c
 		}
 	}
-	rt.tree.Visit(b.folded, visit)
-	if strings.HasSuffix(path, "/") {
-		b.folded = b.folded[:len(b.folded)-1]
-	} else {
-		b.folded = append(b.folded, '/')
+	for tree := range s.trees(s.host) {
+		tree.Visit(s.folded, visit)
 	}
-	rt.tree.Visit(b.folded, visit)
+	if strings.HasSuffix(path, "/") {
+		s.folded = s.folded[:len(s.folded)-1]
+	} else {
+		s.folded = append(s.folded, '/')
+	}
+	for tree := range s.trees(s.host) {
+		tree.Visit(s.folded, visit)
+	}
 	return found
+}
+
+// mayHold reports whether the condition of a claim can hold for some spelling of a path that its pattern does not match.
+func (s *search) mayHold(c *claim, method, path string) bool {
+	when := c.plan.condition
+	if when == nil || when.path != nil {
+		return true
+	}
+	holds, err := s.holds(c, method, path)
+	return holds || err != nil || method == http.MethodHead && s.mayHold(c, http.MethodGet, path)
 }
 
 // missingGuard returns the first guard of other that p lacks, or nil.

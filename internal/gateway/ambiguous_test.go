@@ -57,7 +57,7 @@ func mustCompile(t *testing.T, objs *objects, prev *namespace) *namespace {
 func routeOrStatus(t *testing.T, n *namespace, request string) string {
 	t.Helper()
 	method, path, _ := strings.Cut(request, "/")
-	m, err := n.router.match(testRequest(t, cmpOr(method, "GET"), "/"+path))
+	m, err := n.router.match(testRequest(t, cmpOr(method, "GET"), "/"+path), nil)
 	if se, ok := errors.AsType[*StatusError](err); ok {
 		return fmt.Sprint(se.Status)
 	}

@@ -50,6 +50,7 @@ func (n *namespace) audit() (endpoints []audit.Endpoint) {
 	for _, name := range names {
 		p := n.plans[name]
 		e := audit.Endpoint{Access: p.access(), Namespace: n.res.Name, Methods: p.route.Methods, Route: name, Service: p.route.Service, Guards: []audit.Guard{}}
+		e.Hosts, e.When = p.route.Hosts, p.route.When
 		for _, g := range p.guards {
 			e.Guards = append(e.Guards, audit.Guard{Name: g.String(), When: g.when, Unknown: !g.known})
 		}
@@ -57,7 +58,12 @@ func (n *namespace) audit() (endpoints []audit.Endpoint) {
 			e.SharesServiceWith = guarded[e.Service]
 		}
 		for i, path := range p.route.Paths {
-			e.Path, e.Bypass = path, n.bypass(endpoint{p, i})
+			e.Path, e.Bypass = path, nil
+			for _, host := range p.hostKeys() {
+				if e.Bypass = n.bypass(endpoint{p, i, host}); e.Bypass != nil {
+					break
+				}
+			}
 			endpoints = append(endpoints, e)
 		}
 	}
@@ -86,8 +92,9 @@ func (n *namespace) bypass(p endpoint) *audit.Bypass {
 		return nil
 	}
 	paths, budget := overlap.Path(p.pattern()), overlap.Budget(10*patternBudget)
+	q := probe{host: p.host, when: [2]string{p.plan.route.When}}
 	for _, method := range p.plan.route.Methods {
-		example, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set { return p.rival(n.router, method, path) })
+		example, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set { return p.rival(n.router, q, method, path) })
 		if !ok {
 			continue
 		}
@@ -97,9 +104,9 @@ func (n *namespace) bypass(p endpoint) *audit.Bypass {
 		}
 		for _, spelling := range laxSpellings(example) {
 			for _, method := range methods {
-				other, _ := n.router.find(method, spelling)
-				if other != nil && slices.ContainsFunc(p.plan.guards, func(g guard) bool { return !other.enforces(g) }) {
-					return &audit.Bypass{Path: spelling, Route: other.route.Name}
+				other := n.router.find(q, method, spelling)
+				if other != nil && slices.ContainsFunc(p.plan.guards, func(g guard) bool { return !other.plan.enforces(g) }) {
+					return &audit.Bypass{Path: spelling, Route: other.plan.route.Name}
 				}
 			}
 		}

@@ -26,18 +26,24 @@ func (g *Gateway) Check(ctx context.Context, db *state.DB, changes []change.Chan
 		if err = c.gather(r, changes); err == nil {
 			err = c.gatherRuns(r, changes)
 		}
+		if err == nil {
+			err = c.gatherShared(r, changes)
+		}
 		return err
 	}); err != nil {
 		return nil, err
 	}
 	warnings, err = c.compile(ctx)
-	warnings = slices.Concat(warnings, ownWarnings(changes), c.stepWarnings(), c.missingServices(table, changes))
+	doubts, invalid := c.checkConditions(changes)
+	err = errors.Join(err, invalid)
+	warnings = slices.Concat(warnings, ownWarnings(changes), doubts, c.stepWarnings(), c.missingServices(table, changes))
 	var stored *domains
 	if table != nil {
 		if err == nil {
 			warnings = append(warnings, c.exposureWarnings(ctx, table, changes)...)
 		}
 		stored = table.domains
+		warnings = append(warnings, table.hostWarnings(changes, !g.options.Load().NoDefault)...)
 		warnings = append(warnings, table.closingWarnings(changes, !g.options.Load().NoDefault)...)
 	}
 	warnings = append(warnings, domainWarnings(changes, stored)...)
@@ -55,11 +61,15 @@ type checker struct {
 	touched []*resource.Route       // routes that change, or list a module that does
 	modules map[resource.Key]*resource.Module
 	routes  map[resource.Key]*resource.Route // nil for those that go
-	changed map[resource.Key]bool            // routes that the changes put themselves
+	changed map[resource.Key]bool            // what the changes put themselves
 	// importable are the modules that one with a schedule can import, by namespace and name.
 	importable map[string]map[string]*resource.Module
 	several    bool                       // whether a mistake must say which change it is in
 	programs   map[routeEntry]*js.Program // of the touched routes
+
+	holders map[resource.Key]resource.PolicyHolder // of the steps in runs; nil if missing
+	shared  []resource.PolicyHolder                // the namespaces and services with modules that the changes touch or use
+	alone   map[resource.Key]*js.Program           // of their modules
 }
 
 // routeEntry is a module whose hooks run on a route.
@@ -75,6 +85,9 @@ func (c *checker) gather(r *state.Reader, changes []change.Change) error {
 		if user, ok := ch.Object.(resource.PolicyHolder); ok && user.Validate() == nil && len(user.Steps()) > 0 {
 			c.users = append(c.users, user)
 		}
+		if ch.Object != nil && routed(ch.Target().Kind) {
+			c.changed[ch.Target()] = true
+		}
 		switch obj := ch.Object.(type) {
 		case *resource.Module:
 			c.put = append(c.put, obj)
@@ -85,7 +98,6 @@ func (c *checker) gather(r *state.Reader, changes []change.Change) error {
 			}
 		case *resource.Route:
 			c.routes[obj.Key()] = obj
-			c.changed[obj.Key()] = true
 		case nil:
 			if ch.Key.Kind == "route" {
 				c.routes[ch.Key] = nil
@@ -117,19 +129,23 @@ func (c *checker) gather(r *state.Reader, changes []change.Change) error {
 		c.touched = append(c.touched, route)
 		for _, name := range slices.Concat(route.Entries(), route.Modules) {
 			key := resource.Key{Kind: "module", Namespace: route.Namespace, Name: name}
-			if c.modules[key] != nil {
-				continue
-			}
-			m, _, err := state.Load[*resource.Module](r, key)
-			if err != nil {
+			if err := c.loadModule(r, key); err != nil {
 				return err
-			}
-			if m != nil { // a missing module is reported elsewhere
-				c.modules[key] = m
 			}
 		}
 	}
 	return nil
+}
+
+func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
+	if c.modules[key] != nil {
+		return nil
+	}
+	m, _, err := state.Load[*resource.Module](r, key)
+	if m != nil { // a missing module is reported elsewhere
+		c.modules[key] = m
+	}
+	return err
 }
 
 // compile compiles what was gathered.
@@ -151,7 +167,7 @@ func (c *checker) compile(ctx context.Context) (warnings []string, _ error) {
 			errs = append(errs, c.refusals(m.Key(), "payload", "", err)...)
 		}
 	}
-	errs = append(errs, c.schedules(ctx, bad)...)
+	errs = slices.Concat(errs, c.schedules(ctx, bad), c.compileShared(ctx, bad))
 	for _, route := range c.touched {
 		for i, step := range route.Steps() {
 			if step.Module == "" {
@@ -162,7 +178,7 @@ func (c *checker) compile(ctx context.Context) (warnings []string, _ error) {
 			if prog != nil {
 				wrong = c.refusals(route.Key(), field, "", fitsAround(prog))
 				_, err := fillOptions(prog, step.Options)
-				wrong = append(wrong, c.badOptions(route, fmt.Sprintf("use[%d]", i), err)...)
+				wrong = append(wrong, c.badOptions(route.Key(), c.culprit(route), fmt.Sprintf("use[%d]", i), err)...)
 			}
 			errs = append(errs, wrong...)
 		}

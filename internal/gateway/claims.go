@@ -10,9 +10,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// claim is a pattern of a plan.
+// claim is a pattern of a plan on one of its hosts.
 type claim struct {
 	plan    *Plan
+	host    hostKey
 	index   int // in the paths of the route
 	matcher *pathtree.Pattern
 	folded  func() *pathtree.Pattern // only for plans with guards; compiled on first use
@@ -20,7 +21,21 @@ type claim struct {
 
 func (c *claim) pattern() *resource.Pattern { return &c.plan.patterns[c.index] }
 
-// precedes reports whether c wins a request that both claims match.
+// compareReach orders claims that match the same request by host, then by pattern.
+func compareReach(a, b *claim) int {
+	return cmp.Or(a.host.compare(b.host), pathtree.Compare(a.matcher, b.matcher))
+}
+
+// compareTurns is compareReach, followed by the order of conditions: by the route's name, and no condition last.
+func compareTurns(a, b *claim) int {
+	order := cmp.Or(compareReach(a, b), compareBools(a.plan.condition == nil, b.plan.condition == nil))
+	if order != 0 || a.plan.condition == nil {
+		return order
+	}
+	return cmp.Or(cmp.Compare(a.plan.route.Name, b.plan.route.Name), a.index-b.index)
+}
+
+// precedes reports whether c wins a request that both claims match. They have the same host and no condition.
 func (c *claim) precedes(other *claim) bool {
 	if order := pathtree.Compare(c.matcher, other.matcher); order != 0 {
 		return order < 0

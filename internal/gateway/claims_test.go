@@ -21,7 +21,7 @@ func TestClashes(t *testing.T) {
 			&resource.Route{Name: "c", Paths: []string{"/%c3%bcber/{x}", "/p"}, Methods: get},
 		)
 		for target, want := range map[string]string{"/%C3%BCber/1": "b", "/p": "c", "/other": "b"} {
-			m, err := n.router.match(testRequest(t, "GET", target))
+			m, err := n.router.match(testRequest(t, "GET", target), nil)
 			if err != nil || m.Plan.route.Name != want {
 				t.Fatalf("%s: %v, want %s", target, err, want)
 			}
@@ -45,7 +45,7 @@ func TestMatchMethods(t *testing.T) {
 		"PURGE /z": "dav", "GET /z": "PROPFIND, PURGE", "MKCOL /z/1": "GET, HEAD, PROPFIND, PURGE", "HEAD /z/1": "get",
 	} {
 		method, path, _ := strings.Cut(request, " ")
-		m, err := n.router.match(testRequest(t, method, path))
+		m, err := n.router.match(testRequest(t, method, path), nil)
 		var got string
 		if se, ok := errors.AsType[*StatusError](err); ok {
 			got = strings.Join(se.Allow, ", ")

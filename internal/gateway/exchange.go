@@ -170,6 +170,8 @@ func (x *Exchange) url(in *url.URL) *url.URL {
 	switch {
 	case x.rewritten:
 		path = urlpath.Clean("/" + strings.TrimPrefix(in.EscapedPath(), "/"))
+	case x.match.rewritten != "":
+		path = x.match.rewritten
 	case x.plan.route.StripPath && x.match.wildcard:
 		path = x.match.rest
 	case x.plan.route.StripPath:

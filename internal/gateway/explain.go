@@ -26,7 +26,8 @@ func (g *Gateway) Explain(ns string, r *http.Request) (*Match, *explain.Answer) 
 		Steps: []explain.Step{}, Upstreams: []string{}, Notes: []string{}, Others: []explain.Other{},
 	}
 	n := t.explainNamespace(ns, host, !g.options.Load().NoDefault, a)
-	m, err := g.MatchIn(t, ns, r)
+	conditions := offline{g.options.Load().Policies}
+	m, err := g.matchIn(t, ns, r, conditions)
 	method, path := hook.Method(r), urlpath.Normal(r.URL) // which has no dot segments any more
 	if err == nil {
 		err = m.refusal
@@ -36,13 +37,14 @@ func (g *Gateway) Explain(ns string, r *http.Request) (*Match, *explain.Answer) 
 	}
 	if m.Plan == nil {
 		if n != nil {
-			a.Others = append(a.Others, n.near(method, path, nil)...)
+			a.Others = append(a.Others, n.near(r, conditions, method, path, nil)...)
 		}
-		a.Others = append(a.Others, t.elsewhere(n, method, path)...)
+		a.Others = append(a.Others, t.elsewhere(n, r, conditions, method, path)...)
 		return nil, a
 	}
-	a.Others = append(a.Others, n.near(method, path, m.Plan)...)
-	m.explain(r, n.router.written(m.Plan, method, path), a)
+	won := n.router.claimOf(m.Plan, r, conditions, method, path)
+	a.Others = append(a.Others, n.near(r, conditions, method, path, won)...)
+	m.explain(r, won, a)
 	return &m, a
 }
 
@@ -77,10 +79,10 @@ func (t *Table) explainNamespace(ns, host string, withDefault bool, a *explain.A
 	return n
 }
 
-// explain tells what a match consists of. path is the one of the route that fits.
-func (m *Match) explain(r *http.Request, path string, a *explain.Answer) {
+// explain tells what a match consists of. won is the claim that fits.
+func (m *Match) explain(r *http.Request, won *claim, a *explain.Answer) {
 	p := m.Plan
-	a.Route = &explain.Route{Name: p.route.Name, Path: path, Methods: p.route.Methods}
+	a.Route = &explain.Route{Name: p.route.Name, Path: p.route.Paths[won.index], Methods: p.route.Methods, Host: won.host.String(), When: p.route.When}
 	if p.chain != nil {
 		for i, step := range p.chain.Steps {
 			s := explain.Step{Of: p.chain.Users[i].String(), Policy: step.Policy, Module: step.Module, When: step.When, State: explain.Runs}

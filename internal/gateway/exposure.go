@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -41,7 +42,7 @@ type exposure struct {
 // opening is a set of requests that lose guards.
 type opening struct {
 	loss
-	host     string // set if the requests move to another namespace
+	host     string // empty for all that the routes have
 	from, to *Plan
 	methods  []string
 	paths    func() string // called only for the openings that are listed
@@ -80,6 +81,11 @@ func (c *checker) exposureWarnings(ctx context.Context, table *Table, changes []
 		funded: map[*Plan]bool{}, traits: map[guard]policyinfo.Traits{}, loosened: map[[2]guard][]string{},
 	}
 	e.readChanges(changes, c.routes)
+	for _, holder := range c.shared {
+		if slices.ContainsFunc(resource.ModuleUses(holder), func(ref resource.Reference) bool { return c.changed[ref.Target] }) {
+			e.readModuleChange(holder)
+		}
+	}
 	var lax []string
 	for _, name := range slices.Sorted(maps.Keys(e.after)) {
 		if d := e.after[name]; d.base != nil && d.res != nil {
@@ -94,9 +100,9 @@ func (c *checker) exposureWarnings(ctx context.Context, table *Table, changes []
 		if from == nil || to.res == nil || !e.budget.Spend(len(from.plans)) {
 			continue
 		}
-		e.compareHost(move.host, from, to)
+		e.compareHost(move, from, to)
 		if losesStrictPaths(from, to) {
-			lax = append(lax, "host "+move.host)
+			lax = append(lax, "host "+move.examples[0].host)
 		}
 	}
 	if lax != nil {
@@ -125,10 +131,10 @@ func (e *exposure) compareNamespace(d *draft) {
 	for _, name := range d.affected() {
 		from, to := d.base.plans[name], d.plan(name)
 		e.checkRewrite(d, from, to)
+		e.checkCondition(from, to)
 		if from != nil && to != nil && sameClaims(from.route, to.route) {
 			if lost := e.lost(from, to); lost.text != "" {
-				paths := func() string { return abbreviate(to.route.Paths) }
-				e.openings = append(e.openings, opening{loss: lost, from: from, to: to, methods: to.route.Methods, paths: paths})
+				e.openRoute(lost, to)
 			}
 			continue
 		}
@@ -142,15 +148,35 @@ func (e *exposure) compareNamespace(d *draft) {
 	if removed != nil || added != nil {
 		t := e.newTakeovers(d.base, removed, added)
 		t.pairWithUnmoved(d, commonPrefix(slices.Concat(removed, added)))
-		t.confirm("")
+		t.confirm(func(host hostKey) []hostKey { return []hostKey{host} })
 	}
 }
 
-// compareHost finds the openings of a host that moves to another namespace.
-func (e *exposure) compareHost(host string, from *namespace, to *draft) {
+// openRoute records an opening of all requests of a route.
+func (e *exposure) openRoute(lost loss, p *Plan) {
+	paths := func() string { return abbreviate(p.route.Paths) }
+	e.openings = append(e.openings, opening{loss: lost, host: abbreviate(p.route.Hosts), from: p, to: p, methods: p.route.Methods, paths: paths})
+}
+
+// readsClient matches what a client cannot choose freely.
+var readsClient = regexp.MustCompile(`client_ip|remote|tls[._]client|http\.auth\.`)
+
+// checkCondition records an opening if a route's condition changes that has selected clients by who they are. from and
+// to may be nil.
+func (e *exposure) checkCondition(from, to *Plan) {
+	if from != nil && to != nil && from.route.When != to.route.When && readsClient.MatchString(from.route.When) {
+		e.openRoute(loss{text: "may admit more clients: the route's condition on the client has changed"}, to)
+	}
+}
+
+// compareHost finds the openings of the hosts that move to another namespace.
+func (e *exposure) compareHost(move *hostMove, from *namespace, to *draft) {
 	if added := to.allPlans(); len(added) > 0 {
 		guarded := slices.DeleteFunc(slices.Collect(maps.Values(from.plans)), func(p *Plan) bool { return len(p.guards) == 0 })
-		e.newTakeovers(from, guarded, added).confirm(host)
+		if len(from.router.hosts) == 0 && !slices.ContainsFunc(added, func(p *Plan) bool { return p.hosts != nil }) {
+			move.examples = move.examples[:1] // all hosts are routed alike
+		}
+		e.newTakeovers(from, guarded, added).confirm(func(host hostKey) []hostKey { return move.within(host, &e.budget) })
 	}
 }
 
@@ -186,7 +212,7 @@ func (e *exposure) describe() (warnings []string) {
 
 func (o opening) String() string {
 	name := func(p *Plan) string {
-		if p.route.Namespace == resource.DefaultNamespace && o.host == "" {
+		if p.route.Namespace == resource.DefaultNamespace && o.from.route.Namespace == o.to.route.Namespace {
 			return "route " + p.route.Name
 		}
 		return "route " + p.route.Namespace + "/" + p.route.Name
@@ -197,6 +223,9 @@ func (o opening) String() string {
 	}
 	if o.from.route.Key() != o.to.route.Key() {
 		cause += " now takes it from " + name(o.from)
+		if o.to.route.When != "" {
+			cause += " if its condition holds"
+		}
 	}
 	return fmt.Sprintf("%s %s (%s)", requests, o.text, cause)
 }

@@ -53,7 +53,7 @@ func compareWithBruteForce(t *testing.T, setup string, hosts, methods, paths []s
 	apply(t, w, parseChanges(setup)...)
 	route := func(table *Table, host, method, path string) (plan *Plan) {
 		if n := table.namespaceOf(host, true); n != nil {
-			plan, _ = n.router.find(method, path)
+			plan, _ = n.router.pattern(method, path)
 		}
 		return plan
 	}

@@ -60,6 +60,15 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 	}
 }
 
+// readModuleChange marks the routes that inherit the steps of a namespace or a service, one of whose modules changes.
+func (e *exposure) readModuleChange(holder resource.PolicyHolder) {
+	if s, ok := holder.(*resource.Service); ok {
+		e.draft(s.Namespace).services[s.Name] = s
+	} else {
+		e.draft(holder.Key().Name).newUse = true
+	}
+}
+
 func (d *draft) service(name string) *resource.Service {
 	if s := d.services[name]; s != nil || d.base == nil || d.base.services[name] == nil {
 		return s
@@ -119,7 +128,8 @@ func (d *draft) plan(name string) *Plan {
 	case (stored == nil || !sameClaims(stored.route, route)) && route.Validate() != nil:
 		return stored // the change is rejected, and the patterns must not reach a router
 	}
-	p := &Plan{route: route, patterns: patternsOf(route), chain: &Chain{Steps: slices.Concat(d.res.Steps(), route.Steps())}}
+	p := routingPlan(route)
+	p.chain = &Chain{Steps: slices.Concat(d.res.Steps(), route.Steps())}
 	if s := d.service(route.Service); s != nil {
 		p.chain.Steps = append(p.chain.Steps, s.Steps()...)
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -75,7 +77,8 @@ func (e *exposure) guardDifference(from *Plan, i int, to *Plan, j int) string {
 		return g.String() + " now has a condition"
 	case g.when != h.when:
 		return g.String() + " has a different condition"
-	case strings.Contains(h.when, "dgate.") && (from.route.Key() != to.route.Key() || from.route.Service != to.route.Service):
+	case strings.Contains(h.when, "dgate.") && (from.route.Key() != to.route.Key() || from.route.Service != to.route.Service),
+		!slices.Equal(from.route.Paths, to.route.Paths) && resource.PathParams(h.when) != nil:
 		return "the condition of " + g.String() + " depends on the route"
 	}
 	if g.options != h.options {
@@ -151,10 +154,11 @@ func (c *checker) moduleGuards(ctx context.Context, table *Table) moduleGuards {
 		},
 	}
 	m.after = func(p *Plan, g guard) bool {
-		if prog := c.programs[routeEntry{p.route, g.module}]; prog != nil || c.routes[p.route.Key()] != nil {
+		key := resource.Key{Kind: "module", Namespace: p.route.Namespace, Name: g.module}
+		if prog := cmp.Or(c.programs[routeEntry{p.route, g.module}], c.alone[key]); prog != nil || c.changed[p.route.Key()] {
 			return intercepts(prog, g)
 		}
-		return m.before(table.namespaces[p.route.Namespace].plans[p.route.Name], g) // neither route nor modules change
+		return m.before(table.namespaces[p.route.Namespace].plans[p.route.Name], g) // neither route nor module change
 	}
 	return m
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/hosts"
@@ -12,8 +13,59 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// hostMove says that hosts go from one namespace to another. host is one of them.
-type hostMove struct{ from, to, host string }
+// hostMove says that hosts go from one namespace to another.
+type hostMove struct {
+	from, to string
+	examples []movedHosts // one for each pair of claims
+	moves    func(host string) bool
+}
+
+// movedHosts are hosts that pass from one claim to another. host is one of them.
+type movedHosts struct {
+	host     string
+	from, to resource.HostPattern
+}
+
+// within returns hosts that move and that the key of a route matches. A wildcard among them stands for the names that
+// no route lists.
+func (m *hostMove) within(key hostKey, budget *overlap.Budget) (found []hostKey) {
+	if key.exact() {
+		if m.moves(string(key)) {
+			found = append(found, key)
+		}
+		return found
+	}
+	for _, moved := range m.examples {
+		if !budget.Spend(1) {
+			break
+		}
+		if key.covers(hostKey(moved.host)) {
+			found = append(found, hostKey(moved.host))
+		}
+		if moved.from.Form == resource.HostExact || moved.to.Form == resource.HostExact {
+			continue
+		}
+		// The example may have routes of its own.
+		rest := key
+		for _, p := range [...]resource.HostPattern{moved.from, moved.to} {
+			if p.Form != resource.HostSuffix || p.Text[0] != '.' {
+				continue
+			}
+			if suffix := hostKey(p.Text); rest.covers(suffix) {
+				rest = suffix
+			} else if !suffix.covers(rest) {
+				rest = noHost
+			}
+		}
+		if rest != noHost {
+			found = append(found, rest)
+		}
+	}
+	return found
+}
+
+// noHost neither covers a key, nor is it covered by a wildcard.
+const noHost hostKey = "/"
 
 // hostClaim is a pattern of a domain, or the claim of the fallback namespace to all other hosts.
 type hostClaim struct {
@@ -32,7 +84,7 @@ func (c hostClaim) mayTake(other hostClaim) bool {
 
 // hostMoves returns one move for each pair of namespaces between which the changes move hosts. It works like
 // [takeovers]: it pairs overlapping claims, of which at least one changes, and looks for a host that confirms each pair.
-func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves []hostMove) {
+func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves []*hostMove) {
 	changed := map[resource.Key]*domain{} // nil if deleted
 	relevant := false
 	for _, c := range changes {
@@ -53,19 +105,31 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 		return nil
 	}
 	pairs, after := e.pairHosts(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
-	seen := map[[2]string]bool{}
+	all := sync.OnceValue(func() *domains {
+		byKey := map[resource.Key]*domain{}
+		for _, d := range slices.Concat(kept, added) {
+			byKey[d.res.Key()] = d
+		}
+		all, _ := newDomains(byKey) // invalid patterns are reported by validation
+		return all
+	})
+	seen := map[[2]string]*hostMove{}
 	for _, pair := range pairs {
 		from, to := pair[0], pair[1]
-		if seen[[2]string{from.namespace, to.namespace}] {
-			continue
-		}
 		host, ok := overlap.Find(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.budget, func(host string) *overlap.Set {
 			return cmp.Or(from.rival(e.before.domains, oldFallback, host), to.rival(after, newFallback, host))
 		})
-		if ok {
-			seen[[2]string{from.namespace, to.namespace}] = true
-			moves = append(moves, hostMove{from.namespace, to.namespace, host})
+		if !ok {
+			continue
 		}
+		move := seen[[2]string{from.namespace, to.namespace}]
+		if move == nil {
+			move = &hostMove{from: from.namespace, to: to.namespace, moves: func(host string) bool {
+				return from.rival(e.before.domains, oldFallback, host) == nil && to.rival(all(), newFallback, host) == nil
+			}}
+			seen[[2]string{from.namespace, to.namespace}], moves = move, append(moves, move)
+		}
+		move.examples = append(move.examples, movedHosts{host, from.pattern, to.pattern})
 	}
 	return moves
 }

@@ -23,8 +23,7 @@ func (e *exposure) checkRewrite(d *draft, from, to *Plan) {
 		}
 		if g.route != to.route.Name && !to.enforces(g.guard) {
 			text := "may admit more clients: its rewritten path can lead to what route " + g.route + " guards with " + g.String()
-			paths := func() string { return abbreviate(to.route.Paths) }
-			e.openings = append(e.openings, opening{loss: loss{text: text}, from: to, to: to, methods: to.route.Methods, paths: paths})
+			e.openRoute(loss{text: text}, to)
 			return
 		}
 	}

@@ -12,16 +12,33 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// endpoint is one pattern of a plan.
+// endpoint is one pattern of a plan on one of its hosts.
 type endpoint struct {
 	plan  *Plan
 	index int
+	host  hostKey
+}
+
+// endpoints yields those of a plan.
+func (p *Plan) endpoints(yield func(endpoint) bool) {
+	for _, host := range p.hostKeys() {
+		for i := range p.patterns {
+			if !yield(endpoint{p, i, host}) {
+				return
+			}
+		}
+	}
+}
+
+// key returns the key of the endpoint in an index. It reuses the memory of buf.
+func (p endpoint) key(buf overlap.Key) overlap.Key {
+	return overlap.RouteKey(buf, string(p.host), !p.host.exact(), p.pattern())
 }
 
 func (p endpoint) pattern() resource.Pattern { return p.plan.patterns[p.index] }
 
 func (p endpoint) compare(q endpoint) int {
-	return cmp.Or(cmp.Compare(p.plan.route.Name, q.plan.route.Name), p.index-q.index)
+	return cmp.Or(cmp.Compare(p.plan.route.Name, q.plan.route.Name), p.index-q.index, cmp.Compare(p.host, q.host))
 }
 
 // takeover is a pair of endpoints. A request that goes from the one to the other loses a guard.
@@ -47,8 +64,8 @@ func (e *exposure) newTakeovers(stored *namespace, removed, added []*Plan) *take
 	for _, p := range added {
 		t.contenders[p.route.Name] = p
 		t.fund(p)
-		for i, pattern := range p.patterns {
-			t.added.Add(overlap.PathKey(nil, pattern), endpoint{p, i})
+		for to := range p.endpoints {
+			t.added.Add(to.key(nil), to)
 		}
 	}
 	for _, p := range removed {
@@ -57,11 +74,11 @@ func (e *exposure) newTakeovers(stored *namespace, removed, added []*Plan) *take
 			continue
 		}
 		t.fund(p)
-		for i, pattern := range p.patterns {
-			key := overlap.PathKey(nil, pattern)
-			t.removed.Add(key, endpoint{p, i})
+		for from := range p.endpoints {
+			key := from.key(nil)
+			t.removed.Add(key, from)
 			for _, to := range t.added.Overlapping(nil, key, &t.budget) {
-				t.pair(endpoint{p, i}, to)
+				t.pair(from, to)
 			}
 		}
 	}
@@ -70,12 +87,13 @@ func (e *exposure) newTakeovers(stored *namespace, removed, added []*Plan) *take
 
 // fund adds the share of a plan to the budget, once. Meeting the plan again, for another host, costs instead.
 func (e *exposure) fund(p *Plan) {
+	endpoints := len(p.patterns) * len(p.hostKeys())
 	if e.funded[p] {
-		e.budget.Spend(len(p.patterns) * patternBudget / 100)
+		e.budget.Spend(endpoints * patternBudget / 100)
 		return
 	}
 	e.funded[p] = true
-	e.budget.Grant(len(p.patterns) * patternBudget)
+	e.budget.Grant(endpoints * patternBudget)
 }
 
 // pairWithUnmoved pairs the removed and the added endpoints with those that stay. All of their paths begin with prefix.
@@ -83,25 +101,29 @@ func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
 	t.budget.Grant(len(t.stored.plans) * patternBudget)
 	var key overlap.Key
 	var found []endpoint
-	t.stored.router.tree.VisitPrefix(prefix, func(c *claim) {
-		p, pattern := c.plan, *c.pattern()
-		key = overlap.PathKey(key, pattern)
+	visit := func(c *claim) {
+		p, own := c.plan, endpoint{c.plan, c.index, c.host}
+		key = own.key(key)
 		found = t.removed.Overlapping(found[:0], key, &t.budget)
 		removed := len(found)
 		found = t.added.Overlapping(found, key, &t.budget)
 		for n, other := range found {
-			if outranks(pattern, other.pattern()) || t.moved[p] {
+			if order := own.host.compare(other.host); order < 0 || order == 0 && outranks(own.pattern(), other.pattern()) || t.moved[p] {
 				continue
 			}
 			next := d.plan(p.route.Name)
 			t.contenders[p.route.Name] = next
 			if n < removed {
-				t.pair(other, endpoint{next, c.index})
+				t.pair(other, endpoint{next, c.index, c.host})
 			} else {
-				t.pair(endpoint{p, c.index}, other)
+				t.pair(own, other)
 			}
 		}
-	})
+	}
+	t.stored.router.tree.VisitPrefix(prefix, visit)
+	for _, tree := range t.stored.router.hosts {
+		tree.VisitPrefix(prefix, visit)
+	}
 }
 
 // commonPrefix returns plain ASCII text with which all paths of the plans begin.
@@ -139,47 +161,59 @@ func (t *takeovers) pair(from, to endpoint) {
 	}
 }
 
-// confirm records an opening for each pair that a request really moves between.
-func (t *takeovers) confirm(host string) {
+// confirm records an opening for each pair that a request really moves between. hosts returns those to try for the
+// narrower host of a pair.
+func (t *takeovers) confirm(hosts func(hostKey) []hostKey) {
 	if len(t.pairs) == 0 {
 		return
 	}
 	after := newRouter(t.contenders, nil)
 	slices.SortFunc(t.pairs, func(a, b takeover) int { return cmp.Or(a.to.compare(b.to), a.from.compare(b.from)) })
 	for _, pair := range t.pairs {
-		from, to := overlap.Path(pair.from.pattern()), overlap.Path(pair.to.pattern())
-		o := opening{loss: pair.loss, host: host, from: pair.from.plan, to: pair.to.plan}
-		for _, method := range commonMethods(o.from.route, o.to.route) {
-			if method == http.MethodHead && slices.Contains(o.methods, http.MethodGet) {
-				continue
-			}
-			example, ok := overlap.Find(from, to, &t.budget, func(path string) *overlap.Set {
-				return cmp.Or(pair.from.rival(t.stored.router, method, path), pair.to.rival(after, method, path))
-			})
-			if ok {
-				o.methods, o.paths = append(o.methods, method), func() string { return pair.describePaths(example) }
-			}
+		narrower := pair.to.host
+		if narrower.covers(pair.from.host) {
+			narrower = pair.from.host
 		}
-		if o.methods != nil {
-			t.openings = append(t.openings, o)
+		for _, host := range hosts(narrower) {
+			if !t.budget.Spend(pairCost/10) || t.confirmOn(host, pair, after) {
+				break
+			}
 		}
 	}
 }
 
-// rival returns nil if the router sends a request to the endpoint, and otherwise the paths that go elsewhere with it.
-func (p endpoint) rival(rt *router, method, path string) *overlap.Set {
-	plan, text := rt.find(method, path)
-	if plan == p.plan && text == p.pattern().Text {
-		return nil
-	}
-	if plan != nil {
-		for _, pattern := range plan.patterns {
-			if pattern.Text == text {
-				return overlap.Path(pattern)
-			}
+// confirmOn is confirm for one pair and host. The request meets the conditions of the two routes and no others: any
+// further one could only take it elsewhere.
+func (t *takeovers) confirmOn(host hostKey, pair takeover, after *router) bool {
+	from, to := overlap.Path(pair.from.pattern()), overlap.Path(pair.to.pattern())
+	o := opening{loss: pair.loss, host: host.String(), from: pair.from.plan, to: pair.to.plan}
+	q := probe{host: host, when: [2]string{o.from.route.When, o.to.route.When}}
+	for _, method := range commonMethods(o.from.route, o.to.route) {
+		if method == http.MethodHead && slices.Contains(o.methods, http.MethodGet) {
+			continue
+		}
+		example, ok := overlap.Find(from, to, &t.budget, func(path string) *overlap.Set {
+			return cmp.Or(pair.from.rival(t.stored.router, q, method, path), pair.to.rival(after, q, method, path))
+		})
+		if ok {
+			o.methods, o.paths = append(o.methods, method), func() string { return pair.describePaths(example) }
 		}
 	}
-	return overlap.Path(resource.Pattern{Text: path, Fixed: true})
+	if o.methods != nil {
+		t.openings = append(t.openings, o)
+	}
+	return o.methods != nil
+}
+
+// rival returns nil if the router sends a request to the endpoint, and otherwise the paths that go elsewhere with it.
+func (p endpoint) rival(rt *router, q probe, method, path string) *overlap.Set {
+	switch c := rt.find(q, method, path); {
+	case c == nil:
+		return overlap.Path(resource.Pattern{Text: path, Fixed: true})
+	case c.plan != p.plan || c.host != p.host || c.pattern().Text != p.pattern().Text:
+		return overlap.Path(*c.pattern())
+	}
+	return nil
 }
 
 // commonMethods returns the methods that both routes serve, GET before HEAD. For two routes that serve all,

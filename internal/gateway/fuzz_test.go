@@ -22,7 +22,7 @@ func FuzzUpstreamPath(f *testing.F) {
 		for _, strip := range []bool{false, true} {
 			n := testNamespace(t, &resource.Route{Paths: []string{"/w/*"}, Methods: []string{"GET"}, StripPath: strip})
 			r := testRequest(t, "GET", path)
-			m, err := n.router.match(r)
+			m, err := n.router.match(r, nil)
 			if err != nil {
 				continue
 			}

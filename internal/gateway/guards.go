@@ -55,6 +55,7 @@ func (p *Plan) setGuards() {
 	if p.route.StripPath && slices.ContainsFunc(p.route.Paths, func(path string) bool { return path != "/*" && strings.HasSuffix(path, "*") }) {
 		p.rewrite += "stripPath"
 	}
+	p.rewrite += p.route.Rewrite
 	if len(p.route.Modules) > 0 { // the hooks of the others do not run
 		guards = append(guards, guard{module: p.route.Modules[0]})
 	}

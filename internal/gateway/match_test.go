@@ -111,7 +111,7 @@ func TestMatch(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got := ""
-			m, err := n.router.match(testRequest(t, cmpOr(tt.method, "GET"), tt.path))
+			m, err := n.router.match(testRequest(t, cmpOr(tt.method, "GET"), tt.path), nil)
 			var se *StatusError
 			switch {
 			case err == nil:
@@ -145,7 +145,7 @@ func TestMatchSpellings(t *testing.T) {
 		"/50%25": "/{id:[0-9]+%}",
 	} {
 		got := ""
-		if m, err := n.router.match(testRequest(t, "GET", target)); err == nil {
+		if m, err := n.router.match(testRequest(t, "GET", target), nil); err == nil {
 			got = m.Plan.route.Paths[0]
 		}
 		if got != want {
@@ -223,7 +223,7 @@ func upstreamURL(t *testing.T, route *resource.Route, svc resource.Service, requ
 	t.Helper()
 	n := testNamespace(t, route)
 	r := testRequest(t, "GET", request)
-	m, err := n.router.match(r)
+	m, err := n.router.match(r, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,13 +2,14 @@ package gateway
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -20,29 +21,44 @@ const (
 
 // neighbour is a route whose paths begin like the one that is asked for.
 type neighbour struct {
-	plan   *Plan
-	common int // bytes
+	plan       *Plan
+	common     int // bytes
+	otherHosts bool
 }
 
 // near tells why routes do not take a request, but won, which is nil if none does. Those come first whose
 // paths are most like that of the request.
-func (n *namespace) near(method, path string, won *Plan) (all []explain.Other) {
+func (n *namespace) near(r *http.Request, conditions offline, method, path string, won *claim) (all []explain.Other) {
 	var found []neighbour
+	host := hostKey(resource.CanonicalHost(r.Host))
 	for _, p := range n.plans {
-		if common, whole := likeness(p, path); p != won && (common > 1 || whole) {
-			found = append(found, neighbour{p, common})
+		if common, whole := likeness(p, path); (won == nil || p != won.plan) && (common > 1 || whole) {
+			found = append(found, neighbour{p, common, !p.hasHost(host)})
 		}
 	}
 	slices.SortFunc(found, func(a, b neighbour) int {
-		return cmp.Or(cmp.Compare(b.common, a.common), cmp.Compare(a.plan.route.Name, b.plan.route.Name))
+		return cmp.Or(compareBools(a.otherHosts, b.otherHosts), cmp.Compare(b.common, a.common), cmp.Compare(a.plan.route.Name, b.plan.route.Name))
 	})
 	for _, f := range found[:min(len(found), maxTried)] {
 		why, fits := f.plan.miss(method, path)
+		unmet := ""
+		if fits && !f.otherHosts {
+			unmet = f.plan.unmet(r, conditions, method, path, won)
+		}
 		switch {
+		case fits && f.otherHosts:
+			why = "its hosts are " + abbreviate(f.plan.route.Hosts)
+		case f.otherHosts:
+			continue
+		case unmet != "":
+			why = unmet
 		case fits && won == nil:
 			continue // the path was refused
 		case fits:
-			why = fmt.Sprintf("%s takes precedence, with %s", won.route.Name, n.router.written(won, method, path))
+			why = fmt.Sprintf("%s takes precedence, with %s", won.plan.route.Name, won.host.String()+won.plan.route.Paths[won.index])
+			if won.plan.condition != nil {
+				why += " and its condition"
+			}
 		case why == "" && won != nil:
 			continue // that is no wonder
 		case why == "":
@@ -72,17 +88,40 @@ func likeness(p *Plan, path string) (common int, whole bool) {
 	return common, whole
 }
 
-// miss tells why a plan would not take a request if it were the only one, or that it would. There is no
+// unmet says why the condition of a plan that fits a request keeps it from taking precedence over won, or returns "".
+func (p *Plan) unmet(r *http.Request, conditions offline, method, path string, won *claim) string {
+	if p.condition == nil {
+		return ""
+	}
+	alone := newRouter(map[string]*Plan{p.route.Name: p}, nil)
+	c := alone.find(probe{host: hostKey(resource.CanonicalHost(r.Host)), when: [2]string{p.route.When}}, method, path)
+	if won != nil && compareTurns(won, c) < 0 {
+		return ""
+	}
+	if input := conditions.liveInput(&p.condition.chain); input != "" {
+		return "it takes precedence if its condition holds, which depends on " + input + ": " + p.route.When
+	}
+	s := alone.searchFor(r, conditions)
+	defer s.release()
+	switch holds, err := s.holds(c, method, path); {
+	case err != nil:
+		return "its condition cannot be evaluated: " + p.route.When
+	case !holds:
+		return "its condition does not hold: " + p.route.When
+	}
+	return ""
+}
+
+// miss tells why a plan would not take a request if it were the only one and had no hosts or condition, or that it would. There is no
 // reason if its paths are others.
 func (p *Plan) miss(method, path string) (why string, fits bool) {
 	alone := newRouter(map[string]*Plan{p.route.Name: p}, nil)
-	if plan, _ := alone.find(method, path); plan != nil {
+	s := alone.searchBy(probe{host: p.hostKeys()[0], when: [2]string{p.route.When}})
+	defer s.release()
+	if s.lookup(method, path) != nil {
 		return "", true
 	}
-	allowed := func(path string) []string {
-		failed, _ := errors.AsType[*StatusError](alone.noMatch(method, path))
-		return failed.Allow
-	}
+	allowed := func(path string) []string { return s.noMatch(method, path).Allow }
 	if methods := allowed(path); methods != nil {
 		return "it does not accept " + method + ", only " + strings.Join(methods, ", "), false
 	}
@@ -101,31 +140,29 @@ func (p *Plan) miss(method, path string) (why string, fits bool) {
 	return "", false
 }
 
-// written is the path of a plan that fits, as the route has it.
-func (rt *router) written(p *Plan, method, path string) string {
-	for _, m := range slices.Concat([]string{method}, resource.Methods, rt.named) {
-		plan, found := rt.find(m, path)
-		if plan != p {
-			continue
-		}
-		for i, pattern := range p.patterns {
-			if pattern.Text == found {
-				return p.route.Paths[i]
-			}
+// claimOf returns the claim by which a plan has matched a request, or the request that this one asks about.
+func (rt *router) claimOf(p *Plan, r *http.Request, conditions evaluator, method, path string) *claim {
+	s := rt.searchFor(r, conditions)
+	defer s.release()
+	for _, m := range slices.Concat([]string{method}, resource.Methods, rt.named, r.Header["Access-Control-Request-Method"]) {
+		if c := s.lookup(m, path); c != nil && c.plan == p {
+			return c
 		}
 	}
-	return ""
+	return &claim{plan: p, matcher: pathtree.Compile(p.route.Paths[0])} // a condition has changed its result
 }
 
 // elsewhere finds routes of other namespaces that would take the request.
-func (t *Table) elsewhere(here *namespace, method, path string) (all []explain.Other) {
+func (t *Table) elsewhere(here *namespace, r *http.Request, conditions evaluator, method, path string) (all []explain.Other) {
 	for _, name := range slices.Sorted(maps.Keys(t.namespaces)) {
 		n := t.namespaces[name]
 		if n == here {
 			continue
 		}
-		if plan, _ := n.router.find(method, path); plan != nil {
-			all = append(all, explain.Other{Kind: "route", Namespace: name, Name: plan.route.Name, Why: t.domains.without(name)})
+		s := n.router.searchFor(r, conditions)
+		c := s.lookup(method, path)
+		if s.release(); c != nil {
+			all = append(all, explain.Other{Kind: "route", Namespace: name, Name: c.plan.route.Name, Why: t.domains.without(name)})
 			if len(all) == maxNear {
 				break
 			}

@@ -76,16 +76,16 @@ func addDefaults(schema, data any) {
 	}
 }
 
-// badOptions turns what is wrong with the options of a step into mistakes of what changes: the route, or the
-// module. at is the step.
-func (c *checker) badOptions(route *resource.Route, at string, err error) (errs []error) {
+// badOptions turns what is wrong with the options of a step into mistakes of what changes: the resource that
+// has the step, or else the culprit, a module. at is the step.
+func (c *checker) badOptions(holder, culprit resource.Key, at string, err error) (errs []error) {
 	if err == nil {
 		return nil
 	}
 	mistake := func(field, problem string) {
-		key := route.Key()
+		key := holder
 		if !c.changed[key] {
-			field, problem, key = "payload", fmt.Sprintf("breaks route %s: %s %s", route.Name, field, problem), c.culprit(route)
+			field, problem, key = "payload", fmt.Sprintf("breaks %s %s: %s %s", holder.Kind, holder.Name, field, problem), culprit
 		}
 		errs = append(errs, c.locate(key, resource.Invalid(field, "", "%s", problem))...)
 	}

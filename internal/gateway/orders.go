@@ -21,6 +21,7 @@ type run struct {
 // and its service, too.
 func (c *checker) gatherRuns(r *state.Reader, changes []change.Change) error {
 	known := map[resource.Key]resource.PolicyHolder{}
+	c.holders = known
 	for _, ch := range changes {
 		if user, ok := ch.Object.(resource.PolicyHolder); ok {
 			known[user.Key()] = user
@@ -82,26 +83,28 @@ func newRun(of resource.PolicyHolder, chain []resource.PolicyHolder) run {
 
 // leads tells which paths a route of the same namespace has when the changes are made. It is nil for what is no route.
 func (c *checker) leads(of resource.PolicyHolder) func(path string) bool {
-	if of.Key().Kind != "route" {
+	own, ok := of.(*resource.Route)
+	if !ok {
 		return nil
 	}
-	namespace := of.Key().Namespace
+	namespace := own.Namespace
 	return func(path string) bool {
+		q := probe{host: routingPlan(own).hostKeys()[0], when: [2]string{own.When}}
 		plans, changed := map[string]*Plan{}, map[string]bool{}
 		for _, run := range c.runs {
 			if route, ok := run.of.(*resource.Route); ok && route.Namespace == namespace {
-				plans[route.Name], changed[route.Name] = &Plan{route: route, patterns: patternsOf(route)}, true
+				plans[route.Name], changed[route.Name] = routingPlan(route), true
 			}
 		}
-		if found, _ := newRouter(plans, nil).find(http.MethodGet, path); found != nil {
+		if found := newRouter(plans, nil).find(q, http.MethodGet, path); found != nil {
 			return true
 		}
 		table := c.gateway.table.Load()
 		if table == nil || table.namespaces[namespace] == nil {
 			return false
 		}
-		found, _ := table.namespaces[namespace].router.find(http.MethodGet, path)
-		return found != nil && !changed[found.route.Name]
+		found := table.namespaces[namespace].router.find(q, http.MethodGet, path)
+		return found != nil && !changed[found.plan.route.Name]
 	}
 }
 

@@ -14,26 +14,41 @@ type ParamReader struct {
 }
 
 // Param returns the decoded value of a parameter of the pattern that a request has matched, or "".
-func (pr *ParamReader) Param(m Match, name string) (value string) {
-	path := urlpath.Normalize(m.path)
-	b := lookupPool.Get().(*lookupBuffers)
-	defer lookupPool.Put(b)
+func (pr *ParamReader) Param(m Match, name string) string {
+	value, _ := pr.find(m.Plan, urlpath.Normalize(m.path), name)
+	return value
+}
+
+// ParamIn is Param for another reading of the path. If the route does not match that, the value is the request's.
+func (pr *ParamReader) ParamIn(m Match, reading, name string) string {
+	if value, ok := pr.find(m.Plan, reading, name); ok {
+		return value
+	}
+	return pr.Param(m, name)
+}
+
+func (pr *ParamReader) find(plan *Plan, path, name string) (value string, matched bool) {
+	if plan == nil {
+		return "", false
+	}
+	s := searches.Get().(*search)
+	defer searches.Put(s)
 	var best *pathtree.Pattern
-	for _, source := range m.Plan.route.Paths {
+	for _, source := range plan.route.Paths {
 		stored, ok := pr.compiled.Load(source)
 		if !ok {
 			stored, _ = pr.compiled.LoadOrStore(source, pathtree.Compile(source))
 		}
 		p := stored.(*pathtree.Pattern)
-		if !b.matches(p, path) || best != nil && pathtree.Compare(p, best) >= 0 {
+		if !s.matches(p, path) || best != nil && pathtree.Compare(p, best) >= 0 {
 			continue
 		}
 		best, value = p, ""
-		for i, found := range b.values {
+		for i, found := range s.values {
 			if p.Name(i) == name {
 				value = urlpath.Value(found)
 			}
 		}
 	}
-	return value
+	return value, best != nil
 }

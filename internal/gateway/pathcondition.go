@@ -31,15 +31,13 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 		}
 		for _, reading := range readings {
 			normal := urlpath.Normalize(reading)
-			// Caddy's matchers resolve dot segments, which an upstream may take literally.
-			paths = append(paths, normal, strings.ReplaceAll(normal, "/..", "/%2E%2E"))
+			paths = append(paths, normal, keepDots(normal))
 		}
 	}
 	for _, p := range slices.Compact(paths) {
 		variants := [...]string{p, p, p, p}
 		if m.strict {
-			recased := c.recase(p)
-			variants = [...]string{p, recased, c.toggleSlash(p), c.toggleSlash(recased)}
+			variants = c.spellings(p)
 		}
 		for _, variant := range slices.Compact(variants[:]) {
 			if variant != u.Path && holds(&url.URL{Path: variant, RawQuery: u.RawQuery}) {
@@ -103,6 +101,12 @@ func newPathCondition(g guard) *pathCondition {
 }
 
 func notLetter(r rune) bool { return !unicode.IsLetter(r) }
+
+// spellings returns a path with and without the letter case and the trailing slash that the condition names.
+func (c *pathCondition) spellings(p string) [4]string {
+	recased := c.recase(p)
+	return [...]string{p, recased, c.toggleSlash(p), c.toggleSlash(recased)}
+}
 
 // recase gives the words of a path the letter case that they have in the condition.
 func (c *pathCondition) recase(p string) string {

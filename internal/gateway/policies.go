@@ -7,10 +7,12 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // Policies makes the policies that resources use, and keeps them while the table has them.
 type Policies interface {
+	Conditions
 	// Try says what is wrong with a policy. field is where it stands in its resource; a mistake is a
 	// *resource.FieldError.
 	Try(field string, step resource.Step) error
@@ -27,7 +29,9 @@ type Policies interface {
 type Chain struct {
 	// Key is that of all chains that are the same.
 	Key [sha256.Size]byte
-	// Steps are never none.
+	// When is set in the chain that stands for the condition of a route.
+	When string
+	// Steps are empty only with When.
 	Steps []resource.Step
 	// Inherited is the number of leading steps that come from the namespace.
 	Inherited int
@@ -69,12 +73,27 @@ func newChain(objs *objects, route *resource.Route, s *service, unit func([]*res
 	for i, step := range steps {
 		if step.Module != "" {
 			chain.scripted = true
-			if chain.Scripts[i], err = newScript(route, step, objs, unit); err != nil {
+			if chain.Scripts[i], err = newScript(route, step, bundleOf(of[i], route, step.Module), objs, unit); err != nil {
 				return nil, err
 			}
 		}
 	}
 	return chain, nil
+}
+
+// corsChain returns the CORS steps of a namespace with errors: json, for responses that no route's chain has seen, or nil.
+func corsChain(n *resource.Namespace) *Chain {
+	if n.Errors != resource.ErrorsJSON {
+		return nil
+	}
+	steps := slices.DeleteFunc(n.Steps(), func(s resource.Step) bool { return !policyinfo.TraitsOf(s.Policy, s.Options).Preflights })
+	if len(steps) == 0 {
+		return nil
+	}
+	return &Chain{
+		Key: sha256.Sum256(append([]byte("cors "), n.Use...)), Steps: steps, Inherited: len(steps), IDs: stepIDs(n.Key(), steps),
+		Users: slices.Repeat([]resource.Key{n.Key()}, len(steps)), Scripts: make([]*Script, len(steps)),
+	}
 }
 
 // stepIDs names the steps of a resource: the first cors, the second cors and so on.
@@ -98,9 +117,15 @@ func (c *Chain) scripts() (all []*Script) {
 // Chain is what the request goes through before it is served, or nil.
 func (m Match) Chain() *Chain { return m.Plan.chain }
 
-// chains lists those of all routes, also of a canary.
+// chains lists those of all routes, also of a canary, and the conditions of routes, also of a rehearsal.
 func (t *Table) chains() (all []*Chain) {
+	for n := range t.compiled() {
+		all = append(all, n.conditions...)
+	}
 	for n := range t.served() {
+		if n.cors != nil {
+			all = append(all, n.cors)
+		}
 		for _, p := range n.plans {
 			if p.chain != nil {
 				all = append(all, p.chain)

@@ -1,8 +1,8 @@
 package gateway
 
 import (
+	"iter"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 
@@ -13,7 +13,8 @@ import (
 // router finds the plan of a request in one namespace. It is immutable once in use, and shares most of its
 // tree with the router that it replaces. Paths are in the normal form of package urlpath.
 type router struct {
-	tree    *pathtree.Tree[*claim]
+	tree    *pathtree.Tree[*claim] // of the routes without hosts
+	hosts   map[hostKey]*pathtree.Tree[*claim]
 	guards  map[guard]int // how many plans have each guard
 	strict  bool          // strictPaths of the namespace
 	named   []string      // nonstandard methods that routes name
@@ -26,6 +27,7 @@ func newRouter(plans map[string]*Plan, prev *namespace) *router {
 	if prev != nil {
 		*rt, before = *prev.router, prev.plans
 	}
+	rt.hosts = maps.Clone(rt.hosts)
 	moved, gained := false, map[guard]int{}
 	for name, old := range before {
 		if p := plans[name]; p != old {
@@ -54,22 +56,58 @@ func newRouter(plans map[string]*Plan, prev *namespace) *router {
 
 func (rt *router) add(p *Plan) {
 	for i, path := range p.route.Paths {
-		c := &claim{plan: p, index: i, matcher: pathtree.Compile(path)}
+		matcher := pathtree.Compile(path)
+		var folded func() *pathtree.Pattern
 		if len(p.protections) > 0 {
-			c.folded = sync.OnceValue(c.matcher.Folded)
+			folded = sync.OnceValue(matcher.Folded)
 		}
-		rt.tree = rt.tree.Update(c.matcher, func(claims []*claim) []*claim {
-			at, _ := slices.BinarySearchFunc(claims, c, compareClaims)
-			return slices.Insert(claims, at, c)
-		})
+		for _, host := range p.hostKeys() {
+			c := &claim{plan: p, index: i, host: host, matcher: matcher, folded: folded}
+			rt.update(host, matcher, func(claims []*claim) []*claim {
+				at, _ := slices.BinarySearchFunc(claims, c, compareClaims)
+				return slices.Insert(claims, at, c)
+			})
+		}
 	}
 }
 
 func (rt *router) remove(p *Plan) {
 	for _, path := range p.route.Paths {
-		rt.tree = rt.tree.Update(pathtree.Compile(path), func(claims []*claim) []*claim {
-			return slices.DeleteFunc(claims, func(c *claim) bool { return c.plan == p })
-		})
+		matcher := pathtree.Compile(path)
+		for _, host := range p.hostKeys() {
+			rt.update(host, matcher, func(claims []*claim) []*claim {
+				return slices.DeleteFunc(claims, func(c *claim) bool { return c.plan == p })
+			})
+		}
+	}
+}
+
+// update edits the claims at the place of a pattern in the tree of a host.
+func (rt *router) update(host hostKey, pattern *pathtree.Pattern, edit func([]*claim) []*claim) {
+	if host == anyHost {
+		rt.tree = rt.tree.Update(pattern, edit)
+		return
+	}
+	if rt.hosts == nil {
+		rt.hosts = map[hostKey]*pathtree.Tree[*claim]{}
+	}
+	if rt.hosts[host] = rt.hosts[host].Update(pattern, edit); rt.hosts[host] == nil {
+		delete(rt.hosts, host)
+	}
+}
+
+// trees yields the trees whose routes match a canonical host, in order of precedence.
+func (rt *router) trees(host string) iter.Seq[*pathtree.Tree[*claim]] {
+	return func(yield func(*pathtree.Tree[*claim]) bool) {
+		for i := max(0, len(host)-resource.MaxHost); i < len(host); i++ { // no key is longer
+			if i > 0 && host[i] != '.' {
+				continue
+			}
+			if tree := rt.hosts[hostKey(host[i:])]; tree != nil && !yield(tree) {
+				return
+			}
+		}
+		yield(rt.tree)
 	}
 }
 
@@ -87,56 +125,5 @@ func (rt *router) countGuards(gained map[guard]int) {
 
 // sameClaims tells that two routes take the same requests.
 func sameClaims(a, b *resource.Route) bool {
-	return slices.Equal(a.Paths, b.Paths) && slices.Equal(a.Methods, b.Methods)
-}
-
-// lookupBuffers are pooled, so that a lookup allocates nothing.
-type lookupBuffers struct {
-	folded []byte
-	values []string // of the last successful call of matches
-}
-
-var lookupPool = sync.Pool{New: func() any { return new(lookupBuffers) }}
-
-func (b *lookupBuffers) matches(p *pathtree.Pattern, path string) (ok bool) {
-	b.values, ok = p.Match(path, b.values[:0])
-	return ok
-}
-
-// find returns the plan of a method and path, with the normal form of the pattern that matches, or nil.
-func (rt *router) find(method, path string) (*Plan, string) {
-	b := lookupPool.Get().(*lookupBuffers)
-	defer lookupPool.Put(b)
-	c := rt.lookup(b, method, path)
-	if c == nil {
-		return nil, ""
-	}
-	return c.plan, c.pattern().Text
-}
-
-// lookup returns the claim that serves a method and path, or nil.
-//
-// A GET route serves HEAD unless another route does. Upstreams run their GET handler for HEAD, so a wider
-// route cannot take HEAD from a GET route whose guards it lacks.
-func (rt *router) lookup(b *lookupBuffers, method, path string) *claim {
-	b.folded = pathtree.AppendFolded(b.folded[:0], path)
-	c := rt.best(b, method, path)
-	if method != http.MethodHead {
-		return c
-	}
-	get := rt.best(b, http.MethodGet, path)
-	if c == nil || get != nil && pathtree.Compare(get.matcher, c.matcher) < 0 && missingGuard(c.plan, get.plan) != nil {
-		return get
-	}
-	return c
-}
-
-// best returns the most specific claim for exactly one method. b.folded must hold the folded path.
-func (rt *router) best(b *lookupBuffers, method, path string) (best *claim) {
-	rt.tree.Visit(b.folded, func(c *claim) {
-		if (best == nil || c.precedes(best)) && c.plan.route.Answers(method) && b.matches(c.matcher, path) {
-			best = c
-		}
-	})
-	return best
+	return slices.Equal(a.Paths, b.Paths) && slices.Equal(a.Methods, b.Methods) && slices.Equal(a.Hosts, b.Hosts) && a.When == b.When
 }

@@ -31,9 +31,17 @@ func testPlans(patterns []string) map[string]*Plan {
 		for _, c := range claims {
 			claimed[c.Token] = true
 		}
-		plans[r.Name] = &Plan{route: r, patterns: patternsOf(r)}
+		plans[r.Name] = routingPlan(r)
 	}
 	return plans
+}
+
+// pattern returns the plan of a method and path on no particular host, with the pattern that matches.
+func (rt *router) pattern(method, path string) (*Plan, string) {
+	if c := rt.find(probe{}, method, path); c != nil {
+		return c.plan, c.pattern().Text
+	}
+	return nil, ""
 }
 
 // FuzzRouter compares the router, made at once and by changes, with a scan of all patterns.
@@ -61,7 +69,7 @@ func FuzzRouter(f *testing.F) {
 			"from other methods": newRouter(plans, from(append([]string{"/x"}, patterns...))),
 		}
 		for _, method := range []string{"GET", "POST", "DELETE"} {
-			won, pattern := fresh.find(method, path)
+			won, pattern := fresh.pattern(method, path)
 			for _, p := range plans {
 				matcher := pathtree.Compile(p.route.Paths[0])
 				_, ok := matcher.Match(path, nil)
@@ -71,7 +79,7 @@ func FuzzRouter(f *testing.F) {
 				}
 			}
 			for name, rt := range changed {
-				if plan, other := rt.find(method, path); plan != won {
+				if plan, other := rt.pattern(method, path); plan != won {
 					t.Errorf("changed %s: %s %s: found %q, want %q", name, method, path, other, pattern)
 				}
 			}
@@ -89,7 +97,7 @@ func TestPrecedence(t *testing.T) {
 		for patterns := strings.Fields(list); len(patterns) > 0; patterns = patterns[1:] {
 			order := slices.Clone(patterns)
 			for range 2 {
-				if _, got := newRouter(testPlans(order), nil).find("GET", path); got != patterns[0] {
+				if _, got := newRouter(testPlans(order), nil).pattern("GET", path); got != patterns[0] {
 					t.Errorf("%s among %s: found %s, want %s", path, order, got, patterns[0])
 				}
 				slices.Reverse(order)
@@ -121,7 +129,7 @@ func TestRouterAgreesWithChi(t *testing.T) {
 		for range 50 {
 			path := generate([]string{"a", "A", "ab", "1", "22", "x"}, []string{"", "", "/", "/ab"})
 			want := tree.Find(chi.NewRouteContext(), "GET", path)
-			if _, got := rt.find("GET", path); got != want {
+			if _, got := rt.pattern("GET", path); got != want {
 				t.Fatalf("%s among %s: found %q, want %q", path, patterns, got, want)
 			}
 		}
@@ -144,7 +152,7 @@ func BenchmarkRouter(b *testing.B) {
 				r := testRequest(b, "GET", path)
 				b.ReportAllocs()
 				for b.Loop() {
-					if _, err := rt.match(r); err != nil {
+					if _, err := rt.match(r, nil); err != nil {
 						b.Fatal(err)
 					}
 				}

@@ -22,8 +22,8 @@ type Script struct {
 }
 
 // newScript readies the module of a step.
-func newScript(route *resource.Route, step resource.Step, objs *objects, unit func([]*resource.Module) *code) (*Script, error) {
-	modules, err := objs.bundle(route, step.Module)
+func newScript(route *resource.Route, step resource.Step, bundle []string, objs *objects, unit func([]*resource.Module) *code) (*Script, error) {
+	modules, err := objs.bundle(route, bundle)
 	if err != nil {
 		return nil, err
 	}
@@ -33,9 +33,17 @@ func newScript(route *resource.Route, step resource.Step, objs *objects, unit fu
 	}, nil
 }
 
-// bundle are the modules that an entry of a route runs with.
-func (objs *objects) bundle(route *resource.Route, entry string) ([]*resource.Module, error) {
-	names := route.Bundle(entry)
+// bundleOf names the modules that a step of a resource runs with. Only a route's own steps can import its modules: one
+// of a namespace or a service is the same program on every route.
+func bundleOf(holder resource.Key, route *resource.Route, entry string) []string {
+	if holder.Kind != "route" {
+		return []string{entry}
+	}
+	return route.Bundle(entry)
+}
+
+// bundle returns the named modules for a route.
+func (objs *objects) bundle(route *resource.Route, names []string) ([]*resource.Module, error) {
 	modules := make([]*resource.Module, len(names))
 	for i, name := range names {
 		if modules[i] = objs.modules[name]; modules[i] == nil {

@@ -58,10 +58,12 @@ func (t *Table) compiled() iter.Seq[*namespace] {
 
 // namespace is one compiled namespace.
 type namespace struct {
-	res      *resource.Namespace
-	router   *router
-	services map[string]*service
-	plans    map[string]*Plan // by route
+	res        *resource.Namespace
+	router     *router
+	conditions []*Chain // of its routes
+	cors       *Chain   // its CORS steps if it has errors: json, or nil
+	services   map[string]*service
+	plans      map[string]*Plan // by route
 
 	scheduled map[string]*scheduled // by module
 }
@@ -72,8 +74,11 @@ type Plan struct {
 	namespace *resource.Namespace
 	route     *resource.Route
 	patterns  []resource.Pattern
-	service   *service // nil: modules answer
-	code      *code    // nil: no modules
+	hosts     []hostKey         // nil: all
+	condition *routeCondition   // nil: none
+	template  *resource.Rewrite // nil without rewrite
+	service   *service          // nil: modules answer
+	code      *code             // nil: no modules
 	modules   []*resource.Module
 	headers   planHeaders
 	names     Names
@@ -117,29 +122,35 @@ func (t *Trace) meet(p *js.Program) {
 // MatchIn finds the plan of a request in a namespace of t; an empty one means that of the request's
 // host. The error is a *StatusError: 404 if there is no namespace or no route for
 // the request, 403 if its host is not allowed, 421 if it came over TLS for a host that a certificate
-// was there for only because of a domain that is gone, and what else the router finds.
+// was there for only because of a domain that is gone, and what else the router finds. With an error, the
+// match has no plan, but knows the namespace if there is one.
 func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
+	return g.matchIn(t, ns, r, g.options.Load().Policies)
+}
+
+func (g *Gateway) matchIn(t *Table, ns string, r *http.Request, conditions evaluator) (m Match, err error) {
 	if r.TLS != nil && g.hosts != nil && g.hosts.Misdirected(resource.CanonicalHost(r.Host)) {
 		return Match{}, fail(http.StatusMisdirectedRequest, "no domain needs certificates for %s any more", r.Host)
 	}
+	var n *namespace
 	if ns != "" {
-		n := t.namespaces[ns]
-		if n == nil {
+		if n = t.namespaces[ns]; n == nil {
 			return Match{}, fail(http.StatusNotFound, "namespace not found: %s", ns)
 		}
-		return n.router.match(r)
-	}
-	opts, host := g.options.Load(), resource.CanonicalHost(r.Host)
-	n := t.namespaceOf(host, !opts.NoDefault)
-	if n == nil {
-		return Match{}, fail(http.StatusNotFound, "no namespace for %s", r.Host)
-	}
-	if opts.allowed != nil {
-		if _, ok := opts.allowed.Find(host); !ok {
-			return Match{}, fail(http.StatusForbidden, "domain not allowed: %s", r.Host)
+	} else {
+		opts, host := g.options.Load(), resource.CanonicalHost(r.Host)
+		if n = t.namespaceOf(host, !opts.NoDefault); n == nil {
+			return Match{}, fail(http.StatusNotFound, "no namespace for %s", r.Host)
+		}
+		if opts.allowed != nil {
+			if _, ok := opts.allowed.Find(host); !ok {
+				return Match{namespace: n}, fail(http.StatusForbidden, "domain not allowed: %s", r.Host)
+			}
 		}
 	}
-	return n.router.match(r)
+	m, err = n.router.match(r, conditions)
+	m.namespace = n
+	return m, err
 }
 
 // namespaceOf finds the namespace of a canonical host, or nil. What no domain has belongs to the
@@ -208,7 +219,13 @@ func compile(objs *objects, prev *namespace, unit func([]*resource.Module) *code
 		}
 		n.plans[name] = plan
 	}
+	for _, p := range n.plans {
+		if p.condition != nil {
+			n.conditions = append(n.conditions, &p.condition.chain)
+		}
+	}
 	n.scheduled = scheduledOf(objs, prev, unit)
+	n.cors = corsChain(n.res)
 	n.router = newRouter(n.plans, prev)
 	n.router.strict = n.res.StrictPaths
 	return n, nil
@@ -240,7 +257,8 @@ func (p *Plan) holds(route *resource.Route, n *namespace, objs *objects) bool {
 
 // plan compiles one route.
 func (n *namespace) plan(route *resource.Route, objs *objects, unit func([]*resource.Module) *code) (*Plan, error) {
-	p := &Plan{namespace: n.res, route: route, patterns: patternsOf(route)}
+	p := routingPlan(route)
+	p.namespace = n.res
 	p.revision = rand.Uint64() //nolint:gosec // it only has to differ from earlier ones
 	p.names = Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service}
 	p.headers = planHeaders{namespace: []string{route.Namespace}, route: []string{route.Name}}
@@ -250,12 +268,19 @@ func (n *namespace) plan(route *resource.Route, objs *objects, unit func([]*reso
 		}
 		p.headers.service = []string{route.Service}
 	}
+	if route.Rewrite != "" {
+		template, err := resource.ParseRewrite(route.Rewrite)
+		if err != nil {
+			return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
+		}
+		p.template = &template
+	}
 	var err error
 	if p.chain, err = newChain(objs, route, p.service, unit); err != nil {
 		return nil, err
 	}
 	if len(route.Modules) > 0 {
-		modules, err := objs.bundle(route, route.Modules[0])
+		modules, err := objs.bundle(route, route.Bundle(route.Modules[0]))
 		if err != nil {
 			return nil, err
 		}
@@ -267,10 +292,14 @@ func (n *namespace) plan(route *resource.Route, objs *objects, unit func([]*reso
 	return p, nil
 }
 
-func patternsOf(route *resource.Route) []resource.Pattern {
-	patterns := make([]resource.Pattern, len(route.Paths))
+// routingPlan returns a plan with only what a router needs.
+func routingPlan(route *resource.Route) *Plan {
+	p := &Plan{route: route, patterns: make([]resource.Pattern, len(route.Paths)), condition: newRouteCondition(route.When)}
 	for i, path := range route.Paths {
-		patterns[i] = resource.ParsePattern(path)
+		p.patterns[i] = resource.ParsePattern(path)
 	}
-	return patterns
+	for _, host := range route.HostPatterns() {
+		p.hosts = append(p.hosts, hostKey(host.Text))
+	}
+	return p
 }

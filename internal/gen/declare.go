@@ -56,7 +56,7 @@ func kinds(b *bytes.Buffer) {
 		fmt.Fprintf(b, "\t/** %s */\n\tinterface %s {\n", kind.Help, capital(kind.Name))
 		for _, f := range kind.Fields {
 			optional := "?"
-			if f.Required || slices.Contains(kind.KeyFields(), f.Name) {
+			if f.Required || f.Type == "strings" && f.Default != "" || slices.Contains(kind.KeyFields(), f.Name) {
 				optional = ""
 			}
 			help := f.Help

@@ -59,12 +59,15 @@ func routeFields(r *resource.Route) []field {
 	return []field{
 		{"name", r.Name},
 		{"namespace", r.Namespace},
+		{"hosts", r.Hosts},
 		{"paths", r.Paths},
 		{"methods", r.Methods},
+		{"when", r.When},
 		{"service", r.Service},
 		{"modules", r.Modules},
 		{"preserveHost", r.PreserveHost},
 		{"stripPath", r.StripPath},
+		{"rewrite", r.Rewrite},
 		{"tags", r.Tags},
 	}
 }

@@ -179,7 +179,8 @@ type Field struct {
 	index []int
 }
 
-// All lists the kinds in dependency order: a kind comes after those that it refers to.
+// All lists the kinds in dependency order: a kind comes after those that it refers to, except for the modules that
+// namespaces and services list in `use`.
 var All = kinds(namespaceKind, serviceKind, moduleKind, routeKind, domainKind, collectionKind, documentKind, secretKind, consumerKind, apiKeyKind, tokenKind)
 
 // ByName finds a kind by its name, plural or alias.

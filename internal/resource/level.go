@@ -8,6 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+// levelRoutes introduced modules in the steps of namespaces and services, and parameters in the conditions of steps.
+const levelRoutes = 12
+
 // LevelOf returns the feature level that every node needs before an encoded resource of this kind can be
 // stored: the highest of the kind, of the fields that are set, and of the policies in `use`. An older node
 // would ignore the fields that it does not know.
@@ -32,6 +35,9 @@ func (k *Kind) LevelOf(data []byte) int {
 	if holder, ok := obj.(interface{ Steps() []Step }); ok {
 		for _, step := range holder.Steps() {
 			level = max(level, policyinfo.TraitsOf(step.Policy, step.Options).Level)
+			if step.Module != "" && k.Name != "route" || PathParams(step.When) != nil {
+				level = max(level, levelRoutes)
+			}
 		}
 	}
 	return level

@@ -43,8 +43,9 @@ func (n *Namespace) Validate() error {
 	if n.Errors != "" && n.Errors != ErrorsJSON {
 		errs = append(errs, Invalid("errors", n.Errors, "must be json; omit the field to leave errors to Caddy"))
 	}
-	return errors.Join(append(errs, append(checkUse(&n.Use), noModules(n.Use)...)...)...)
+	return errors.Join(append(errs, checkUse(&n.Use)...)...)
 }
 
-// References implements [Object]: a namespace needs nothing.
-func (n *Namespace) References() []Reference { return nil }
+// References implements [Object]. A namespace and the modules in its list `use` refer to each other, so one change
+// must create or delete them together, or the list is edited separately.
+func (n *Namespace) References() []Reference { return ModuleUses(n) }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
@@ -26,7 +25,7 @@ func ParseRewrite(template string) (rw Rewrite, err error) {
 	case len(template) > maxPattern:
 		return rw, fmt.Errorf("must not be longer than %d bytes", maxPattern)
 	case urlpath.HasDots(template):
-		return rw, errors.New("must not have the segments . and ..")
+		return rw, errors.New("must not have dot segments")
 	}
 	for rest, more := template, true; more; {
 		var literal, name string
@@ -84,10 +83,9 @@ func (r *Route) checkRewrite() (errs []error) {
 	if err != nil {
 		return append(errs, Invalid("rewrite", r.Rewrite, "%s", err))
 	}
-	for _, path := range r.Paths {
-		have := patternParams(path)
-		if i := slices.IndexFunc(rw.Params, func(name string) bool { return !slices.Contains(have, name) }); i >= 0 {
-			errs = append(errs, Invalid("rewrite", r.Rewrite, "must not use {%s}, which path %s does not have", rw.Params[i], path))
+	for _, name := range unique(rw.Params) {
+		if path := r.pathWithout(name); path != "" {
+			errs = append(errs, Invalid("rewrite", r.Rewrite, "must not use {%s}, which path %s does not have", name, path))
 		}
 	}
 	return errs

@@ -104,14 +104,29 @@ func (r *Route) checkPaths() []error {
 	return errs
 }
 
-func (r *Route) checkWhen() []error {
+func (r *Route) checkWhen() (errs []error) {
 	switch {
 	case len(r.When) > MaxWhen:
 		return one("when", "must not be longer than %d bytes", MaxWhen)
 	case r.When != "" && strings.TrimSpace(r.When) == "":
 		return one("when", "must be an expression, such as header({'X-Beta': '1'})")
 	}
-	return nil
+	for _, name := range unique(PathParams(r.When)) {
+		if path := r.pathWithout(name); path != "" {
+			errs = append(errs, one("when", "must not use {path.%s}, because path %s has no parameter {%[1]s}", name, path)...)
+		}
+	}
+	return errs
+}
+
+// pathWithout returns the first pattern that lacks a parameter, or "".
+func (r *Route) pathWithout(param string) string {
+	for _, path := range r.Paths {
+		if !slices.Contains(patternParams(path), param) {
+			return path
+		}
+	}
+	return ""
 }
 
 // References implements [Object].
@@ -123,12 +138,7 @@ func (r *Route) References() []Reference {
 	for i, m := range r.Modules {
 		refs = append(refs, Reference{Field: index("modules", i), Target: Key{Kind: "module", Namespace: r.Namespace, Name: m}})
 	}
-	for i, step := range r.Steps() {
-		if step.Module != "" {
-			refs = append(refs, Reference{Field: index("use", i) + ".module", Target: Key{Kind: "module", Namespace: r.Namespace, Name: step.Module}})
-		}
-	}
-	return append(refs, ServiceUses(r)...)
+	return slices.Concat(refs, ModuleUses(r), ServiceUses(r))
 }
 
 // Claims implements [Object]: each combination of host, method, pattern and condition belongs to one route of the

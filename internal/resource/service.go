@@ -83,7 +83,7 @@ func (s *Service) Validate() error {
 		}
 	}
 	errs = append(errs, checkUse(&s.Use)...)
-	return errors.Join(slices.Concat(errs, noModules(s.Use), s.checkProxy(), s.checkRetryOn(), s.checkAuth(), s.checkDiscovery())...)
+	return errors.Join(slices.Concat(errs, s.checkProxy(), s.checkRetryOn(), s.checkAuth(), s.checkDiscovery())...)
 }
 
 // checkRetryOn validates `retryOn`.
@@ -100,7 +100,9 @@ func (s *Service) checkRetryOn() (errs []error) {
 }
 
 // References implements [Object].
-func (s *Service) References() []Reference { return []Reference{namespaceRef(s.Namespace)} }
+func (s *Service) References() []Reference {
+	return append([]Reference{namespaceRef(s.Namespace)}, ModuleUses(s)...)
+}
 
 // checkURL says what is wrong with an upstream URL, or nothing.
 func checkURL(raw string) string {

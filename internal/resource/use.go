@@ -196,14 +196,15 @@ func stepOptions(at string, data json.RawMessage) (json.RawMessage, []error) {
 	return data, nil
 }
 
-// noModules refuses modules where there is no route that they can run on.
-func noModules(use json.RawMessage) (errs []error) {
-	for i, step := range readUse(use) {
+// ModuleUses lists the modules that the steps of a resource run.
+func ModuleUses(holder PolicyHolder) (refs []Reference) {
+	for i, step := range holder.Steps() {
 		if step.Module != "" {
-			errs = append(errs, one(index("use", i)+".module", "can only be used by routes")...)
+			target := Key{Kind: "module", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: step.Module}
+			refs = append(refs, Reference{Field: index("use", i) + ".module", Target: target})
 		}
 	}
-	return errs
+	return refs
 }
 
 // Bundle are the modules that an entry runs with: those of the route can be imported.

@@ -33,36 +33,48 @@ func (r *Route) Warnings() []string {
 	return append(warnings, r.paramWarnings()...)
 }
 
-// pathParam matches a placeholder for a parameter, but not Caddy's own for a segment or a part of the path.
+// pathParam matches a placeholder for a parameter, and Caddy's own {path.dir} and {path.file}.
 var pathParam = regexp.MustCompile(`\{(?:path|http\.request\.uri\.path)\.([A-Za-z_][\w-]*)\}`)
 
 // PathParams returns the names of the route parameters that the placeholders in a string read, such as id in {path.id}.
 func PathParams(text string) (names []string) {
 	for _, found := range pathParam.FindAllStringSubmatch(text, -1) {
-		names = append(names, found[1])
+		if !caddyPathPart(found[1]) {
+			names = append(names, found[1])
+		}
 	}
 	return names
 }
 
-// paramWarnings reports the parameters that a rate limit counts by and a pattern lacks.
+func caddyPathPart(name string) bool { return name == "dir" || name == "file" }
+
+// paramWarnings reports the placeholders for parameters that will not have a parameter's value.
 func (r *Route) paramWarnings() (warnings []string) {
-	if !bytes.Contains(r.Use, []byte("path.")) {
-		return nil
-	}
-	for i, step := range r.Steps() {
-		var options struct{ By string }
-		if step.Policy != "rate-limit" || json.Unmarshal(step.Options, &options) != nil {
-			continue
-		}
-		for _, name := range PathParams(options.By) {
-			for _, path := range r.Paths {
-				if name != "dir" && name != "file" && !strings.Contains(path, "{"+name+"}") && !strings.Contains(path, "{"+name+":") {
-					warnings = append(warnings, fmt.Sprintf("use[%d].rate-limit ignores {path.%s} in by, because path %s has no parameter {%[2]s}", i, name, path))
-				}
+	check := func(field, where, text string) {
+		for _, found := range pathParam.FindAllStringSubmatch(text, -1) {
+			switch name, path := found[1], r.pathWithout(found[1]); {
+			case caddyPathPart(name) && path == "":
+				warnings = append(warnings, fmt.Sprintf("%s gets Caddy's {%s} for {path.%[2]s}%s, not the parameter: rename the parameter", field, name, where))
+			case !caddyPathPart(name) && path != "":
+				warnings = append(warnings, fmt.Sprintf("%s ignores {path.%s}%s, because path %s has no parameter {%[2]s}", field, name, where, path))
 			}
 		}
 	}
-	return warnings
+	check("when", "", r.When)
+	if !bytes.Contains(r.Use, []byte("path.")) {
+		return unique(warnings)
+	}
+	for i, step := range r.Steps() {
+		field := index("use", i)
+		check(field, " in when", step.When)
+		var options struct{ By string }
+		if step.Policy == "rate-limit" && json.Unmarshal(step.Options, &options) == nil {
+			check(field+".rate-limit", " in by", options.By)
+		} else if step.Policy != "" {
+			check(field+"."+step.Policy, "", string(step.Options))
+		}
+	}
+	return unique(warnings)
 }
 
 // otherMethods are known, but look like others that are misspelled: registered ones and those of caches.

@@ -2,6 +2,7 @@
 namespaces:
   - name: default
     strictPaths: true # /Admin and /admin/ cannot avoid the authentication of /admin
+    errors: json # 404, 401 and other errors of the gateway have a JSON body
 modules:
   - name: hello
     payloadFile: hello.ts

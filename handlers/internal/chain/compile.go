@@ -25,6 +25,8 @@ type compiled struct {
 
 	params gateway.ParamReader
 
+	when *condition.Condition // of a route, in a chain without steps
+
 	parts []partKey
 	refs  atomic.Int64 // the set and the requests in flight
 	round int          // the last call of Keep that listed it
@@ -46,6 +48,11 @@ func newCompiled() *compiled {
 
 func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
+	if chain.When != "" {
+		c.when, c.err = s.loadCondition(c, "when", chain.When)
+		c.guarded = !readsOnlyURL(chain.When)
+		return c
+	}
 	steps := make([]step, len(chain.Steps))
 	for i, source := range chain.Steps {
 		var err error

@@ -79,7 +79,11 @@ func (st *linted) lint(where policy.LintContext) (warnings []string) {
 		warnings = append(warnings, "uses the name of a variable, not its value: "+hint)
 	}
 	for _, name := range options.UnknownPlaceholders(st.When) {
-		warnings = append(warnings, "has a condition on "+name+", which no request sets, so it is always empty: check its spelling")
+		if params := resource.PathParams(name); params == nil {
+			warnings = append(warnings, "has a condition on "+name+", which no request sets, so it is always empty: check its spelling")
+		} else if where.Routed == nil { // a route has its own warning
+			warnings = append(warnings, "has a condition on "+name+", which is empty on routes without the parameter {"+params[0]+"}")
+		}
 	}
 	if where.Routed != nil && !st.identified && strings.Contains(st.When, "{http.auth.user.") {
 		warnings = append(warnings, "has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")

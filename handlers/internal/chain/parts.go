@@ -44,20 +44,11 @@ func (s *Set) Try(field string, source resource.Step) error {
 
 // newStep loads the parts of a step, which c holds from then on.
 func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step, _ error) {
-	load := func(key partKey, create func() *part) *part {
-		c.parts = append(c.parts, key)
-		value, _, _ := s.pool.LoadOrNew(key, func() (caddy.Destructor, error) { return recovering(key, create), nil })
-		return value.(*part)
-	}
 	if source.When != "" {
-		p := load(partKey{source: source.When}, func() *part {
-			when, err := s.compiler.Compile(source.When)
-			return &part{when: when, err: err}
-		})
-		if p.err != nil {
-			return st, resource.Invalid(field+".when", "", "is invalid: %s", p.err)
+		var err error
+		if st.when, err = s.loadCondition(c, field+".when", source.When); err != nil {
+			return st, err
 		}
-		st.when = p.when
 	}
 	if source.Module != "" {
 		st.traits = new(policy.Traits)
@@ -67,7 +58,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 	if !ok {
 		return st, resource.Invalid(field, source.Policy, "names an unknown policy%s", resource.Hint(source.Policy, "there are", policy.Names()))
 	}
-	p := load(partKey{source.Policy, string(source.Options)}, func() *part { return s.newHandler(spec, source.Options) })
+	p := s.load(c, partKey{source.Policy, string(source.Options)}, func() *part { return s.newHandler(spec, source.Options) })
 	st.handler, st.traits = p.handler, &p.traits
 	if invalid, ok := errors.AsType[*resource.FieldError](p.err); ok {
 		located := *invalid
@@ -75,6 +66,24 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		return st, &located
 	}
 	return st, p.err
+}
+
+// load finds or creates a part, which c holds from then on.
+func (s *Set) load(c *compiled, key partKey, create func() *part) *part {
+	c.parts = append(c.parts, key)
+	value, _, _ := s.pool.LoadOrNew(key, func() (caddy.Destructor, error) { return recovering(key, create), nil })
+	return value.(*part)
+}
+
+func (s *Set) loadCondition(c *compiled, field, source string) (*condition.Condition, error) {
+	p := s.load(c, partKey{source: source}, func() *part {
+		when, err := s.compiler.Compile(source)
+		return &part{when: when, err: err}
+	})
+	if p.err != nil {
+		return nil, resource.Invalid(field, "", "is invalid: %s", p.err)
+	}
+	return p.when, nil
 }
 
 // recovering turns a panic into an error. A plugin that panics on a stored step would otherwise stop every node.

@@ -46,10 +46,8 @@ func (s *Set) Serve(chain *gateway.Chain, m gateway.Match, w http.ResponseWriter
 	if c.guarded {
 		state.Guards++
 	}
-	for _, name := range c.identity {
-		delete(r.Header, name)
-	}
 	run := &run{compiled: c, chain: request.Chain{Source: chain, Match: m, Params: &c.params}, last: last}
+	s.begin(c, &run.chain, state, r)
 	run.links = slices.Grow(run.short[:0], len(c.steps)+1)
 	for i := range len(c.steps) + 1 {
 		run.links = append(run.links, link{run, i})
@@ -64,6 +62,18 @@ func (s *Set) Serve(chain *gateway.Chain, m gateway.Match, w http.ResponseWriter
 	return err
 }
 
+// begin prepares a request for the first step: it gets the placeholders of its route, and loses the identity headers
+// that the client has sent.
+func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *http.Request) {
+	state.Chain, state.Index = chain, 0
+	if when := chain.Match.Captures(); when != nil {
+		s.capture(when, r)
+	}
+	for _, name := range c.identity {
+		delete(r.Header, name)
+	}
+}
+
 // ServeHTTP implements [caddyhttp.Handler].
 func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // not kept in the run: a cache continues with a copy of the request
@@ -72,7 +82,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if applies, err := st.applies(r); err != nil {
 			return err
 		} else if !applies {
-			if err := st.checkSkipped(l.chain.Match, r); err != nil {
+			if err := st.checkSkipped(&l.chain, r); err != nil {
 				return err
 			}
 			continue
@@ -141,9 +151,9 @@ func (st step) applies(r *http.Request) (bool, error) {
 }
 
 // checkSkipped rejects a request that avoids the condition of a guard only through the spelling of its path.
-func (st step) checkSkipped(m gateway.Match, r *http.Request) error {
-	return m.CheckSkipped(st.index, r.URL, func(u *url.URL) bool {
-		matches, err := st.when.MatchURL(r, u)
+func (st step) checkSkipped(chain *request.Chain, r *http.Request) error {
+	return chain.Match.CheckSkipped(st.index, r.URL, func(u *url.URL) bool {
+		matches, err := st.when.MatchURL(r, u, func(name string) string { return chain.Params.ParamIn(chain.Match, u.Path, name) })
 		return matches || err != nil
 	})
 }
@@ -152,9 +162,8 @@ func (st step) checkSkipped(m gateway.Match, r *http.Request) error {
 func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) error {
 	c := s.acquire(m.Chain())
 	defer s.release(c)
-	for _, name := range c.identity {
-		delete(r.Header, name)
-	}
+	chain := &request.Chain{Source: m.Chain(), Match: m, Params: &c.params}
+	s.begin(c, chain, request.StateOf(r), r)
 	next, rejection := 0, c.err
 	for i, st := range c.steps {
 		out := &steps[st.index]
@@ -166,11 +175,24 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) er
 		case err != nil:
 			out.State, out.Why = explain.Depends, "it fails: "+request.Reason(err)
 		case !applies:
-			rejection = cmp.Or(rejection, st.checkSkipped(m, r))
+			rejection = cmp.Or(rejection, st.checkSkipped(chain, r))
 			out.State, out.Why = explain.Skipped, "its condition does not hold"
 		default:
 			out.State, next = explain.Runs, st.next
 		}
 	}
 	return rejection
+}
+
+// ServeCORS runs the first step that applies of a chain of CORS steps, then last. It leaves the request's state as it is,
+// because that describes the error to which last responds.
+func (s *Set) ServeCORS(chain *gateway.Chain, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
+	c := s.acquire(chain)
+	defer s.release(c)
+	for _, st := range c.steps {
+		if applies, _ := st.applies(r); applies { // the request has failed already
+			return st.handler.ServeHTTP(w, r, last)
+		}
+	}
+	return last.ServeHTTP(w, r)
 }

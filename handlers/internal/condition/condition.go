@@ -19,6 +19,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // ErrUnset is wrapped by the error of a condition that cannot be evaluated with an empty placeholder, as in int({header.X}).
@@ -49,7 +50,7 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 		return nil, errors.New("a placeholder cannot be escaped")
 	}
 	for _, name := range options.UnknownPlaceholders(source) {
-		if !strings.HasPrefix(name, "{http.") { // a plugin may set those, so they only get a warning
+		if !strings.HasPrefix(name, "{http.") && resource.PathParams(name) == nil { // a plugin may set those, so they only get a warning
 			return nil, forbiddenPlaceholder(name)
 		}
 	}

@@ -47,7 +47,8 @@ var PlaceholderName = regexp.MustCompile(`\{[a-zA-Z][\w.-]+\}`)
 // conditionalPlaceholders matches the placeholders that only some requests have.
 var conditionalPlaceholders = regexp.MustCompile(`^\{http\.(auth|dgate|error|matchers|regexp|reverse_proxy|vars|request\.(tls|cookie|local))\.`)
 
-// UnknownPlaceholders returns the placeholders in text, short or full, that no request sets.
+// UnknownPlaceholders returns the placeholders in text, short or full, that no request sets. It includes the
+// parameters of routes, which only their steps can read.
 func UnknownPlaceholders(text string) (unknown []string) {
 	for _, written := range PlaceholderName.FindAllString(text, -1) {
 		name := ExpandShorthands(written)

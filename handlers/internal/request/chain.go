@@ -2,6 +2,7 @@ package request
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
@@ -12,6 +13,21 @@ type Chain struct {
 	Source *gateway.Chain
 	Match  gateway.Match
 	Params *gateway.ParamReader
+}
+
+// ParamName returns the route parameter that a placeholder names: id for the key that {path.id} stands for. Caddy's own
+// keys with that prefix are dir, file and numbers.
+func ParamName(key string) (name string, ok bool) {
+	name, ok = strings.CutPrefix(key, "http.request.uri.path.")
+	return name, ok && name != "" && name != "dir" && name != "file" && name[0] > '9' && !strings.Contains(name, ".")
+}
+
+// ParamValue converts the value of a parameter for a placeholder: an empty one is unset.
+func ParamValue(value string) any {
+	if value == "" {
+		return nil
+	}
+	return value
 }
 
 // Enter records that a policy of a chain is running.

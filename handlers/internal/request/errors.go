@@ -28,20 +28,44 @@ func HandlerError(w http.ResponseWriter, err error, debug bool) error {
 	if !ok {
 		return err
 	}
+	SetErrorHeaders(w.Header(), err, debug)
+	return caddyhttp.Error(se.Status, se.Err)
+}
+
+// SetErrorHeaders sets the response headers that belong to a gateway error.
+func SetErrorHeaders(h http.Header, err error, debug bool) {
+	se, ok := errors.AsType[*gateway.StatusError](err)
+	if !ok {
+		return
+	}
 	if len(se.Allow) > 0 {
-		w.Header().Set("Allow", strings.Join(se.Allow, ", ")) // some clients read one line only
+		h.Set("Allow", strings.Join(se.Allow, ", ")) // some clients read one line only
 	}
 	if se.RetryAfter > 0 {
-		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(se.RetryAfter.Seconds()))))
+		h.Set("Retry-After", strconv.Itoa(int(math.Ceil(se.RetryAfter.Seconds()))))
 	}
 	if debug && se.Status >= http.StatusInternalServerError {
 		cause := se.Err
 		if failed, ok := errors.AsType[*js.Error](err); ok {
 			cause = failed
 		}
-		w.Header().Set(debugHeader, strings.Join(strings.Fields(cause.Error()), " "))
+		h.Set(debugHeader, strings.Join(strings.Fields(cause.Error()), " "))
 	}
-	return caddyhttp.Error(se.Status, se.Err)
+}
+
+// LogError logs an error that Caddy does not get, at the level that Caddy would use.
+func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
+	status, level := StatusOf(err), zap.DebugLevel
+	se, ok := errors.AsType[*gateway.StatusError](err)
+	if ok {
+		err = se.Err
+	}
+	if status >= http.StatusInternalServerError && (!ok || !se.Logged) {
+		level = zap.ErrorLevel
+	}
+	if entry := log.Check(level, "a request failed"); entry != nil {
+		entry.Write(zap.Int("status", status), zap.String("error", Reason(err)), zap.Object("dgate", state), redact.Request(r))
+	}
 }
 
 // LogHandledError logs a 5xx error on a server with handle_errors routes, where Caddy logs it only at level DEBUG.

@@ -159,6 +159,9 @@ func (s *State) placeholder(key string) (any, bool) {
 	if name, ok := strings.CutPrefix(key, "http.auth.user."); ok && s.User != nil {
 		return s.User.Placeholder(name)
 	}
+	if name, ok := ParamName(key); ok && s.Chain != nil {
+		return ParamValue(s.Chain.Params.Param(s.Chain.Match, name)), true
+	}
 	if s.Proxy != nil {
 		return s.Proxy.Placeholder(key)
 	}

@@ -22,6 +22,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 // Handler runs Caddyfile directives, one per line. Their placeholders can read only the request. The global option
@@ -75,6 +77,9 @@ func (l *Handler) Cleanup() error {
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (l *Handler) AdjustTraits(t *policy.Traits) {
 	t.IdentityHeaders = identityHeaders(l.text)
+	if resource.PathParams(l.text) != nil {
+		t.Level = max(t.Level, state.LevelRoutes)
+	}
 	used, _ := Allowlist{"*"}.check(l.text) // Provision reports the error
 	t.RewritesPath = slices.ContainsFunc(used, func(name string) bool { return name == "rewrite" || name == "uri" || name == "handle_path" })
 	if _, err := Allowlist(nil).check(l.text); err != nil {
@@ -160,9 +165,13 @@ func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 }
 
 // Lint implements [policy.Linter].
-func (l *Handler) Lint(policy.LintContext) (warnings []string) {
+func (l *Handler) Lint(where policy.LintContext) (warnings []string) {
 	for _, name := range options.UnknownPlaceholders(l.text) {
-		if strings.HasPrefix(options.ExpandShorthands(name), "{http.request.") { // directives can define others
+		if params := resource.PathParams(name); params != nil {
+			if where.Routed == nil { // a route has its own warning
+				warnings = append(warnings, fmt.Sprintf("uses %s, which is empty on routes without the parameter {%s}", name, params[0]))
+			}
+		} else if strings.HasPrefix(options.ExpandShorthands(name), "{http.request.") { // directives can define others
 			warnings = append(warnings, fmt.Sprintf("uses %s, which no request sets: check its spelling", name))
 		}
 	}

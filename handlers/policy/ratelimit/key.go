@@ -72,9 +72,6 @@ func (l *RateLimit) countsUsers() bool { return l.By == "" || l.Name != "" && l.
 // expand returns the value of by.
 func (l *RateLimit) expand(r *http.Request, repl *caddy.Replacer) string {
 	text, _ := repl.ReplaceFunc(l.By, func(placeholder string, value any) (any, error) { // only the function could fail
-		if name, ok := l.params[placeholder]; ok && value == nil {
-			return policy.PathParam(r, name), nil
-		}
 		if slices.Contains(addressPlaceholders, placeholder) {
 			return unmap(caddy.ToString(value)), nil
 		}

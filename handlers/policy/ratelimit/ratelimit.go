@@ -58,8 +58,7 @@ type RateLimit struct {
 	window      string // in keys and messages
 	id          string // the options that identify counters
 	calendar    *ratelimit.Calendar
-	pool        ratelimit.Pool    // of the counters for values of By
-	params      map[string]string // the route parameters in By, by their placeholder
+	pool        ratelimit.Pool // of the counters for values of By
 	defaultRule limitRule
 	plans       map[string]limitRule
 }
@@ -164,10 +163,6 @@ func (l *RateLimit) prepareKey() error {
 		l.pool = ratelimit.Users
 	case slices.ContainsFunc(addressPlaceholders, func(name string) bool { return strings.Contains(l.By, "{"+name+"}") }):
 		l.pool = ratelimit.Addresses
-	}
-	l.params = map[string]string{}
-	for _, name := range resource.PathParams(l.By) {
-		l.params["http.request.uri.path."+name] = name
 	}
 	return nil
 }

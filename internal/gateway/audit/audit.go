@@ -33,13 +33,17 @@ const (
 
 // Endpoint is one path pattern of a route.
 type Endpoint struct {
-	Access    string   `json:"access"`
-	Namespace string   `json:"namespace"`
-	Methods   []string `json:"methods"`
-	Path      string   `json:"path"`
-	Route     string   `json:"route"`
-	Service   string   `json:"service,omitempty"`
-	Guards    []Guard  `json:"guards"`
+	Access    string `json:"access"`
+	Namespace string `json:"namespace"`
+	// Hosts are those of the route. Without any, it has all hosts of the namespace.
+	Hosts   []string `json:"hosts,omitempty"`
+	Methods []string `json:"methods"`
+	Path    string   `json:"path"`
+	// When is the condition of the route.
+	When    string  `json:"when,omitempty"`
+	Route   string  `json:"route"`
+	Service string  `json:"service,omitempty"`
+	Guards  []Guard `json:"guards"`
 	// SharesServiceWith names a guarded route with the same service, if this route has no known guard.
 	SharesServiceWith string `json:"sharesServiceWith,omitempty"`
 	// Bypass is set if strictPaths is off and would protect this endpoint.

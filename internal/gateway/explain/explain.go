@@ -68,6 +68,9 @@ type Route struct {
 	// Path is the one of its paths that fits.
 	Path    string   `json:"path"`
 	Methods []string `json:"methods"`
+	// Host is the one of its hosts that fits, if it has any.
+	Host string `json:"host,omitempty"`
+	When string `json:"when,omitempty"`
 }
 
 // Whether a step runs.

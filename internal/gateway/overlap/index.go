@@ -18,9 +18,15 @@ const (
 	firstLiteral
 )
 
-// PathKey returns the key of a route pattern. It reuses the memory of buf.
-func PathKey(buf Key, p resource.Pattern) Key {
-	key, variable := buf[:0], false
+// RouteKey returns the key of a route pattern on a host, or with suffix, on all hosts that end like that. It reuses the
+// memory of buf.
+func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
+	key := append(buf[:0], host...)
+	slices.Reverse(key)
+	if suffix {
+		key = append(key, anySegment)
+	}
+	variable := false
 	for i := 0; i < len(p.Text); i++ {
 		switch c := p.Text[i]; {
 		case !p.Fixed && (c == '*' || c == '%' || c == '{' && maySpan(p.Text[i:])): // an escape may stand for { or *

@@ -24,7 +24,7 @@ func TestAgainstMatcher(t *testing.T) {
 	var index Index[string]
 	matchers := map[string]*pathtree.Pattern{}
 	for _, p := range patterns {
-		index.Add(PathKey(nil, resource.ParsePattern(p)), p)
+		index.Add(RouteKey(nil, "", true, resource.ParsePattern(p)), p)
 		matchers[p] = pathtree.Compile(p)
 	}
 	matches := func(pattern, path string) bool {
@@ -34,7 +34,7 @@ func TestAgainstMatcher(t *testing.T) {
 	budget := Budget(1 << 30)
 	for _, a := range patterns {
 		members := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !matches(a, path) })
-		candidates := index.Overlapping(nil, PathKey(nil, resource.ParsePattern(a)), &budget)
+		candidates := index.Overlapping(nil, RouteKey(nil, "", true, resource.ParsePattern(a)), &budget)
 		for _, b := range patterns {
 			x, y := Path(resource.ParsePattern(a)), Path(resource.ParsePattern(b))
 			example, found := search([]*Set{x, y}, &budget)

@@ -104,6 +104,15 @@ func (p *Pattern) Name(i int) string {
 	return p.params[i].name
 }
 
+// Offset returns where the i-th of the values of [Pattern.Match] begins in the path.
+func (p *Pattern) Offset(values []string, i int) int {
+	offset := len(p.prefix)
+	for j, each := range p.params[:i] {
+		offset += len(values[j]) + len(each.suffix)
+	}
+	return offset
+}
+
 // Match reports whether the path matches. If it does, the values of the parameters and of the wildcard are
 // appended to values. Where several splits are possible, a parameter ends at the first occurrence of the text
 // that follows it.

@@ -89,7 +89,8 @@ export class Trial {
           (r.use as { module?: string }[] | undefined)?.some((step) => step.module === name)),
     );
     if (!route || this.url.value !== "/") return;
-    this.url.value = (route.paths as string[])[0]!.replaceAll(/\{[^/]*\}/g, "1").replaceAll("*", "");
+    const host = (route.hosts as string[] | undefined)?.[0]?.replace("*", "www") ?? "";
+    this.url.value = host + (route.paths as string[])[0]!.replaceAll(/\{[^/]*\}/g, "1").replaceAll("*", "");
     const method = (route.methods as string[])[0]!;
     if (method !== "*") this.method.value = method;
   }

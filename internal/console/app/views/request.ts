@@ -13,7 +13,7 @@ interface Explained {
   domain?: { name: string; patterns: string[] };
   namespace?: string;
   because?: string;
-  route?: { name: string; path: string; methods: string[] };
+  route?: { name: string; path: string; methods: string[]; host?: string; when?: string };
   steps: {
     of: string;
     policy: string;
@@ -113,7 +113,8 @@ function words(a: Explained): [string, Child][] {
     ["Response", a.error && `${a.status}: ${a.error}`],
     ["Domain", a.domain && `${a.domain.name}: ${a.domain.patterns.join(", ")}`],
     ["Namespace", `${a.namespace || "none"}${a.because ? `, ${a.because}` : ""}`],
-    ["Route", a.route && `${a.route.methods.join(", ")} ${a.route.path}`],
+    ["Route", a.route && `${a.route.methods.join(", ")} ${a.route.host ?? ""}${a.route.path}`],
+    ["Condition", a.route?.when],
   ];
   a.steps.forEach((step, i) => {
     const state =

@@ -1,0 +1,90 @@
+package request
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The gRPC status codes that errors map to.
+const (
+	grpcUnknown           = 2
+	grpcInvalidArgument   = 3
+	grpcDeadlineExceeded  = 4
+	grpcPermissionDenied  = 7
+	grpcResourceExhausted = 8
+	grpcUnimplemented     = 12
+	grpcInternal          = 13
+	grpcUnavailable       = 14
+	grpcUnauthenticated   = 16
+)
+
+// problems has all that a client learns about an error. The reason is for the log, because it can name hosts and secrets.
+var problems = map[int]struct {
+	message string
+	grpc    int
+}{
+	http.StatusBadRequest:            {"The request is not valid.", grpcInvalidArgument},
+	http.StatusUnauthorized:          {"The request has no valid credentials.", grpcUnauthenticated},
+	http.StatusForbidden:             {"The request is not allowed.", grpcPermissionDenied},
+	http.StatusNotFound:              {"No route matches the request.", grpcUnimplemented},
+	http.StatusMethodNotAllowed:      {"The method is not allowed for this path.", grpcUnimplemented},
+	http.StatusRequestTimeout:        {"The request did not arrive in time.", grpcDeadlineExceeded},
+	http.StatusRequestEntityTooLarge: {"The request body is too large.", grpcResourceExhausted},
+	http.StatusUnsupportedMediaType:  {"The request body has an unsupported format.", grpcInvalidArgument},
+	http.StatusTooManyRequests:       {"A rate limit has been reached.", grpcResourceExhausted},
+	http.StatusInternalServerError:   {"The gateway failed to process the request.", grpcInternal},
+	http.StatusNotImplemented:        {"The route is not implemented.", grpcUnimplemented},
+	http.StatusBadGateway:            {"The upstream is unreachable or sent an invalid response.", grpcUnavailable},
+	http.StatusServiceUnavailable:    {"The service is temporarily unavailable.", grpcUnavailable},
+	http.StatusGatewayTimeout:        {"The upstream did not respond in time.", grpcDeadlineExceeded},
+}
+
+// WriteProblem responds with the problem details (RFC 9457) of an error status. A gRPC client gets a response with only
+// trailers, whose HTTP status must be 200.
+func WriteProblem(w http.ResponseWriter, r *http.Request, status int) {
+	h, problem := w.Header(), problems[status]
+	message := cmp.Or(problem.message, "The request failed.")
+	for _, name := range [...]string{"Content-Length", "Content-Encoding", "Content-Range", "Etag", "Last-Modified", "Expires", "Cdn-Cache-Control"} {
+		delete(h, name) // a step has set it for another response
+	}
+	h.Set("Cache-Control", "no-store")
+	if protocol := grpcProtocol(r); protocol != "" {
+		h.Set("Content-Type", protocol)
+		h.Set("Grpc-Status", strconv.Itoa(cmp.Or(problem.grpc, grpcUnknown)))
+		h.Set("Grpc-Message", message)
+		w.WriteHeader(http.StatusOK)
+		return
+	}
+	body, _ := json.Marshal(struct { // these types cannot fail
+		Status  int    `json:"status"`
+		Title   string `json:"title"`
+		Message string `json:"message"`
+	}{status, cmp.Or(http.StatusText(status), "Error"), message})
+	h.Set("Content-Type", "application/problem+json")
+	w.WriteHeader(status)
+	_, _ = w.Write(append(body, '\n')) // the client has left
+}
+
+// grpcProtocol returns the media type of a gRPC or gRPC-Web request, without the format of its messages, or "".
+func grpcProtocol(r *http.Request) string {
+	media := r.Header.Get("Content-Type")
+	if end := strings.IndexAny(media, "+; "); end >= 0 {
+		media = media[:end]
+	}
+	switch media = strings.ToLower(media); media {
+	case "application/grpc", "application/grpc-web", "application/grpc-web-text":
+		if r.Method == http.MethodPost {
+			return media
+		}
+	}
+	return ""
+}
+
+// HasCORS reports whether a cors step has set a response's headers.
+func HasCORS(h http.Header) bool {
+	return h["Access-Control-Allow-Origin"] != nil || slices.Contains(h["Vary"], "Origin")
+}
