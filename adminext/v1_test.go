@@ -101,7 +101,7 @@ func TestV1Refusals(t *testing.T) {
 		"all at once":             {"service", `{"namespace":"zz","urls":["a","ftp://b","http://h/%zz"],"retries":-1,"requestTimeout":-1}`, "name is required; urls[0] must begin with a scheme: http, https, h2c, ws or wss; urls[1] must have the scheme http, https, h2c, ws or wss; urls[2] must be an absolute URL such as http://10.0.0.1:8080; retries must be from 0 to 100; requestTimeout must not be negative", "validation_failed"},
 		"with the namespace":      {"service", `{"name":"s","namespace":"zz","urls":["a"]}`, "urls[0] must begin with a scheme: http, https, h2c, ws or wss; namespace not found: zz", "validation_failed"},
 		"unknown namespace":       {"service", `{"name":"s","namespace":"zz","urls":["http://a"]}`, "namespace not found: zz", "validation_failed"},
-		"no methods":              {"route", `{"name":"r","paths":["/x"]}`, "route must have at least one method", "validation_failed"},
+		"no methods":              {"route", `{"name":"r","paths":["/x"],"methods":[]}`, "route must have at least one method", "validation_failed"},
 		"unknown method":          {"route", `{"name":"r","paths":["/x"],"methods":["a/b"]}`, "unsupported method: A/B", "validation_failed"},
 		"star and more":           {"route", `{"name":"r","paths":["/x"],"methods":["*","GET"]}`, "route methods cannot have other methods with *", "validation_failed"},
 		"no paths":                {"route", `{"name":"r","methods":["GET"]}`, "paths are required", "validation_failed"},

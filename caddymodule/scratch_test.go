@@ -27,6 +27,8 @@ func store(t *testing.T) *admintest.App {
 		&resource.Module{Name: "tax", Namespace: ns, Payload: []byte(`export const tax = 1.2`)},
 		&resource.Module{Name: "other", Namespace: ns, Payload: []byte(`export const other = 1`)},
 		&resource.Route{Name: "price", Namespace: ns, Paths: []string{"/price/{id}"}, Methods: []string{"GET"}, Modules: []string{"price", "tax"}},
+		&resource.Module{Name: "step", Namespace: ns, Payload: []byte(`export const requestModifier = () => {}`)},
+		&resource.Service{Name: "stepped", Namespace: ns, URLs: []string{"http://stock.example"}, Use: []byte(`[{"module":"step","options":{"n":7}}]`)},
 		&resource.Collection{Name: "articles", Namespace: ns},
 		&resource.Document{ID: "7", Collection: "articles", Namespace: ns, Data: []byte(`{"net":10}`)},
 		&resource.Secret{Name: "token", Namespace: ns, Data: "s3cret"},
@@ -63,6 +65,11 @@ export const requestHandler = async (ctx) => {
 			module: "new", url: "https://shop.example/a?b=c", status: http.StatusOK, body: `"url": "http://upstream.test/a?b=c"`, own: true,
 			code: `import { other } from "other"; export const requestModifier = (ctx) => { console.log(other) }`,
 			sent: []string{"GET http://upstream.test/a?b=c"}, lines: []string{"info new 1"},
+		},
+		"a step of a service": {
+			module: "step", url: "/a", status: http.StatusOK, own: true,
+			code: `export const requestModifier = (ctx) => { console.log(ctx.options.n) }`,
+			sent: []string{"GET http://upstream.test/a"}, lines: []string{"info step 7"},
 		},
 		"fetch": {
 			module: "new", url: "/", upstream: `{"left": 3}`, status: http.StatusOK, body: "3", own: true,

@@ -14,7 +14,7 @@ func TestDivide(t *testing.T) {
 	ops := []adminclient.Operation{{Delete: resource.Key{Kind: "key", Namespace: "a", Name: "old"}}}
 	put := func(obj resource.Object) { ops = append(ops, adminclient.Operation{Put: obj}) }
 	sign := []byte(`[{"jwt":{"secret":"sign"}}]`)
-	put(&resource.Namespace{Name: "a", Use: sign})
+	put(&resource.Namespace{Name: "a", Use: []byte(`[{"jwt":{"secret":"sign"}},{"module":"m"}]`)})
 	for i := range 10_000 {
 		put(&resource.Domain{Name: fmt.Sprint("d", i), Namespace: "a"})
 	}
@@ -33,6 +33,7 @@ func TestDivide(t *testing.T) {
 		put(&resource.Route{Name: fmt.Sprint("r", i), Namespace: "a", Service: "s", Use: sign})
 	}
 	put(&resource.Service{Name: "s", Namespace: "a"})
+	put(&resource.Module{Name: "m", Namespace: "a"})
 	secret := &resource.Secret{Name: "sign", Namespace: "a"}
 	put(secret)
 	d, err := divide(ops)

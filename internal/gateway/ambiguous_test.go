@@ -169,11 +169,11 @@ func TestAmbiguityFollowsChanges(t *testing.T) {
 
 func TestOrdinaryPathsAllocateNothing(t *testing.T) {
 	rt := mustCompile(t, guardedObjects("http://up", true, "open * /*", "admin * /admin/* key", "pdf * /r/{name}.pdf key"), nil).router
-	b := new(lookupBuffers) // the race detector empties pools at random
+	b := rt.searchBy(probe{}) // the race detector empties pools at random
 	for _, path := range []string{"/", "/Users/AbC/", "/admin/x", "/r/a.b.pdf", "/r/A.b.png"} {
 		if allocs := testing.AllocsPerRun(100, func() {
-			c := rt.lookup(b, "GET", path)
-			if err := rt.checkAmbiguity(b, &Match{Plan: c.plan, path: path}, c, "GET", path); err != nil {
+			c := b.lookup("GET", path)
+			if err := b.checkAmbiguity(&Match{Plan: c.plan, path: path}, c, "GET", path); err != nil {
 				t.Fatal(err)
 			}
 		}); allocs > 0 {

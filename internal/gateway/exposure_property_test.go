@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -35,6 +36,15 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 			return pick(route, route, route, route, route, "-route "+name, "service t "+guards())
 		})
 	})
+	t.Run("hosts and conditions of routes", func(t *testing.T) {
+		hosts := []string{"a.io", "b.io", "x.io", "a.b.io", "x.b.io", "x"}
+		compareWithBruteForce(t, "namespace n", hosts, []string{"GET", "HEAD", "POST", "OTHER"}, []string{"/", "/a", "/b", "/a/x", "/x", "/x/x"}, func() string {
+			name := pick("", "", "n/") + pick("a", "b", "c", "d", "e")
+			route := fmt.Sprintf("route %s %s %s %s %s %s", name, pick("*", "*", "GET", "POST"), pick("/*", "/*", "/a", "/a/*", "/{p}"),
+				pick("", "", "@a.io", "@*.io", "@*.b.io", "@b.io,a.b.io"), pick("", "", "?p", "?q"), guards())
+			return pick(route, route, route, route, route, "-route "+name, pick("-domain n/d", "domain n/d "+pick("a.io", "x.io", "*.io", "*.b.io")))
+		}, [2]string{"p"}, [2]string{"q"}, [2]string{"p", "q"})
+	})
 	t.Run("hosts", func(t *testing.T) {
 		var hosts []string
 		for _, prefix := range []string{"", "a.", "b.", "x.", "1.", "a.x.", "b.x."} {
@@ -48,14 +58,28 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 	})
 }
 
-func compareWithBruteForce(t *testing.T, setup string, hosts, methods, paths []string, random func() string) {
+func compareWithBruteForce(t *testing.T, setup string, hosts, methods, paths []string, random func() string, conditions ...[2]string) {
 	g, w := following(t, 0)
 	apply(t, w, parseChanges(setup)...)
-	route := func(table *Table, host, method, path string) (plan *Plan) {
-		if n := table.namespaceOf(host, true); n != nil {
-			plan, _ = n.router.pattern(method, path)
+	type client struct {
+		probe
+		site string // the namespace that its site selects, or ""
+	}
+	route := func(table *Table, q client, method, path string) *Plan {
+		if n := cmp.Or(table.namespaces[q.site], table.namespaceOf(string(q.host), true)); n != nil {
+			if c := n.router.find(q.probe, method, path); c != nil {
+				return c.plan
+			}
 		}
-		return plan
+		return nil
+	}
+	var probes []client
+	for _, host := range hosts {
+		for _, when := range append(conditions, [2]string{}) {
+			for _, site := range []string{"", "default", "n"}[:min(3, 1+len(conditions))] {
+				probes = append(probes, client{probe{hostKey(host), when}, site})
+			}
+		}
 	}
 	loses := func(from, to *Plan) bool {
 		return from != nil && to != nil && slices.ContainsFunc(from.guards, func(g guard) bool { return !slices.Contains(to.guards, g) })
@@ -78,13 +102,13 @@ func compareWithBruteForce(t *testing.T, setup string, hosts, methods, paths []s
 		history = append(history[max(0, len(history)-30):], text)
 		var opened string
 		var mustWarn bool
-		for _, host := range hosts {
+		for _, q := range probes {
 			for _, method := range methods {
 				for _, path := range paths {
-					if from, to := route(before, host, method, path), route(g.Table(), host, method, path); loses(from, to) {
-						opened = method + " " + host + path
+					if from, to := route(before, q, method, path), route(g.Table(), q, method, path); loses(from, to) {
+						opened = fmt.Sprint(method, q, path)
 						// HEAD reveals nothing new where it joins GET.
-						mustWarn = mustWarn || method != "HEAD" || to != route(g.Table(), host, "GET", path)
+						mustWarn = mustWarn || method != "HEAD" || to != route(g.Table(), q, "GET", path)
 					}
 				}
 			}

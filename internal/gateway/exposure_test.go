@@ -30,7 +30,8 @@ func init() {
 
 // parseChanges reads changes between semicolons: "route ns/name GET,PUT /a,/b step…", "service s step…",
 // "namespace n step…", "domain ns/name pattern…", "module m hook" and "-kind name". A step is a policy or JSON;
-// ">s" sets the service, "+m" the entry module, "strip" stripPath, and "strict" strictPaths.
+// ">s" sets the service, "+m" the entry module, "strip" stripPath, and "strict" strictPaths; "@a,b" sets the hosts, "?c"
+// the condition, and "=/x" the rewrite of a route.
 func parseChanges(text string) (changes []change.Change) {
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ';' }) {
 		words := strings.Fields(line)
@@ -50,6 +51,12 @@ func parseChanges(text string) (changes []change.Change) {
 				route.Service = arg[1:]
 			case arg[0] == '+':
 				route.Modules = []string{arg[1:]}
+			case arg[0] == '@':
+				route.Hosts = strings.Split(arg[1:], ",")
+			case arg[0] == '?':
+				route.When = arg[1:]
+			case arg[0] == '=':
+				route.Rewrite = arg[1:]
 			case arg[0] == '{':
 				steps = append(steps, arg)
 			case arg == "strip":
@@ -108,6 +115,20 @@ func TestExposure(t *testing.T) {
 		moved   = " no longer requires login (route n/b now takes it from route default/a)"
 	)
 	for name, tt := range map[string]struct{ before, change, want string }{
+		"a host takes it":            {a + "login", "route b * /* @*.a.io", "GET /a on *.a.io" + taken},
+		"a host is dropped":          {a + "login @a.io,b.io; route b * /*", a + "login @a.io", "GET /a on b.io" + taken},
+		"other hosts":                {a + "login @a.io", "route b * /* @b.io,*.a.io,*.io", ""},
+		"a condition takes it":       {a + "login", "route b GET /a ?x", "GET /a no longer requires login (route b now takes it from route a if its condition holds)"},
+		"a route gets a condition":   {a + "login; route b * /*", a + "login ?x", "GET /a" + taken},
+		"a later condition":          {a + "login ?x", "route b * /a* ?x", ""},
+		"a condition on the client":  {a + "?client_ip('::1')", a, weaker + "the route's condition on the client has changed (route a)"},
+		"a rewrite":                  {shared + a + ">s", a + ">s =/g", "GET /a" + leads},
+		"a parameter is renamed":     {`route a GET /{x} {"login":{},"when":"{path.x}"}`, `route a GET /{y} {"login":{},"when":"{path.x}"}`, "GET /{y} may admit more clients: the condition of login depends on the route (route a)"},
+		"a host of no route moves":   {"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d b.io", ""},
+		"the host of a route moves":  {"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d *.io", "GET /a on a.io" + moved},
+		"a namespace's module stops": {checker + `namespace default {"module":"m"};` + a, "module m responseModifier", "GET /a is no longer checked by module m, which may be a guard (route a)"},
+		"a service's module stops":   {checker + `service s {"module":"m"};` + a + ">s", "module m responseModifier", "GET /a is no longer checked by module m, which may be a guard (route a)"},
+		"a module moves up":          {checker + a + `{"module":"m"}`, `namespace default {"module":"m"};` + a, ""},
 		"removed from the route":     {a + "login", a, lost},
 		"removed from the service":   {"service s login;" + a + ">s", "service s", lost},
 		"removed from the namespace": {"namespace default login;" + a, "namespace default", lost},
@@ -211,6 +232,22 @@ func TestExposureOfManyRoutes(t *testing.T) {
 	_, w := following(t, 0)
 	apply(t, w, parseChanges(routes("{x}")+"route all * /*")...)
 	if got := plannedExposure(t, w, routes("*")); len(got) > 0 {
+		t.Errorf("widened: %q", got)
+	}
+}
+
+// So did one of routes that differ only in their hosts.
+func TestExposureOfManyHosts(t *testing.T) {
+	routes := func(pattern string) string {
+		var b strings.Builder
+		for i := range 2000 {
+			fmt.Fprintf(&b, "route r%d * %s @t%d.example.com login;", i, pattern, i)
+		}
+		return b.String()
+	}
+	_, w := following(t, 0)
+	apply(t, w, parseChanges(routes("/api/*")+"route all * /*")...)
+	if got := plannedExposure(t, w, routes("/*")); len(got) > 0 {
 		t.Errorf("widened: %q", got)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -19,15 +20,17 @@ type layout struct {
 	namespaces int
 	methods    []string
 	prefix     string // of all patterns
+	hosts      bool   // whether routes differ by host instead of by path
 }
 
 const scaleRoutes, scaleServices, scaleDomains = 10_000, 1_000, 10_000
 
 var layouts = []layout{
-	{"1000 namespaces", 1000, []string{"GET", "POST"}, "/v1"},
-	{"1 namespace", 1, []string{"GET", "POST"}, "/v1"},
-	{"1 namespace, all methods", 1, []string{"*"}, "/v1"},
-	{"1 namespace, a parameter first", 1, []string{"GET", "POST"}, "/{v}"},
+	{"1000 namespaces", 1000, []string{"GET", "POST"}, "/v1", false},
+	{"1 namespace", 1, []string{"GET", "POST"}, "/v1", false},
+	{"1 namespace, all methods", 1, []string{"*"}, "/v1", false},
+	{"1 namespace, a parameter first", 1, []string{"GET", "POST"}, "/{v}", false},
+	{"1 namespace, distinct hosts", 1, []string{"*"}, "/v1", true},
 }
 
 func (l layout) namespace(i int) string { return fmt.Sprintf("n%d", i%l.namespaces) }
@@ -35,10 +38,14 @@ func (l layout) namespace(i int) string { return fmt.Sprintf("n%d", i%l.namespac
 // route is the i-th route. A third each has a plain path, a parameter and a wildcard.
 func (l layout) route(i int) *resource.Route {
 	paths := []string{"/r%d", "/r%d/{id}/x", "/r%d/*"}
-	return &resource.Route{
+	r := &resource.Route{
 		Name: fmt.Sprintf("r%d", i), Namespace: l.namespace(i), Service: fmt.Sprintf("s%d", i%scaleServices),
 		Paths: []string{l.prefix + fmt.Sprintf(paths[i%3], i)}, Methods: l.methods, StripPath: true,
 	}
+	if l.hosts {
+		r.Hosts, r.Paths = []string{fmt.Sprintf("d%d.example.com", i)}, []string{l.prefix + "/*"}
+	}
+	return r
 }
 
 // request is one for the i-th route.
@@ -64,7 +71,7 @@ func (l layout) store(b testing.TB) *changetest.Store {
 		all = append(all, &resource.Domain{Name: fmt.Sprintf("d%d", i), Namespace: l.namespace(i), Patterns: []string{fmt.Sprintf("d%d.example.com", i)}, TLS: "auto"})
 	}
 	store := changetest.New(b)
-	for batch := range slices.Chunk(all, 1000) { // what is added to one leaf of bbolt in one transaction costs its square
+	for batch := range slices.Chunk(all, 1000) {
 		var ops []state.Op
 		for _, obj := range batch {
 			op, err := state.Put(obj, state.Condition{})
@@ -122,12 +129,33 @@ func BenchmarkScale(b *testing.B) {
 	}
 }
 
+// BenchmarkApplyHosts checks, stores and compiles routes with distinct hosts in one change.
+func BenchmarkApplyHosts(b *testing.B) {
+	for _, count := range []int{1000, scaleRoutes} {
+		b.Run(fmt.Sprint(count), func(b *testing.B) {
+			for b.Loop() {
+				g, w := following(b, 0)
+				changes := make([]change.Change, count)
+				for i := range changes {
+					r := layouts[4].route(i)
+					r.Namespace, r.Service = "default", "s"
+					changes[i].Object = r
+				}
+				if _, err := w.Apply(b.Context(), changes...); err != nil || len(g.Table().namespaces["default"].plans) != count {
+					b.Fatal(err)
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*count), "µs/route")
+		})
+	}
+}
+
 // TestScale: a match allocates next to nothing, and a route takes less than 4 KiB.
 func TestScale(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it stores 10,000 routes")
 	}
-	for _, l := range []layout{layouts[0], layouts[2]} {
+	for _, l := range []layout{layouts[0], layouts[2], layouts[4]} {
 		store := l.store(t)
 		before := heap()
 		g, _ := follow(t, store)

@@ -33,7 +33,7 @@ func TestValidate(t *testing.T) {
 		"a module without anything": {"module", `{"name":"m","namespace":"n","moduleType":"python"}`, []string{"payload is required", "moduleType must be typescript or javascript"}},
 
 		"a route":                          {"route", `{"name":"r","namespace":"n","paths":["/","/a/{id:[0-9]+}/*"],"methods":["*"]}`, nil},
-		"a route without anything":         {"route", `{"name":"r","namespace":"n"}`, []string{"paths are required", "route must have at least one method"}},
+		"a route without anything":         {"route", `{"name":"r","namespace":"n"}`, []string{"paths are required"}},
 		"methods that are not":             {"route", `{"name":"r","namespace":"n","paths":["/"],"methods":["get,post","Ü"]}`, []string{"unsupported method: GET,POST", "unsupported method: Ü"}},
 		"methods of others":                {"route", `{"name":"r","namespace":"n","paths":["/"],"methods":["get","PROPFIND","Purge","M-SEARCH"]}`, nil},
 		"methods beside the star":          {"route", `{"name":"r","namespace":"n","paths":["/"],"methods":["*","GET"]}`, []string{"route methods cannot have other methods with *"}},

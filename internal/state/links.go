@@ -164,18 +164,38 @@ func (p *plan) owner(e *effect, token string) (string, bool) {
 
 // link enters a resource into the indexes.
 func link(tx *bolt.Tx, key resource.Key, s *stored) error {
-	refs, claims := tx.Bucket(bucketRefs), tx.Bucket(bucketClaims)
-	for _, r := range s.refs {
-		if err := refs.Put(refKey(r.Target, key), nil); err != nil {
+	return linkAll(tx, []*effect{{key: key, new: s}})
+}
+
+// linkAll enters the new resources of some effects into the indexes, in the order of the index keys. bbolt splits a leaf
+// only when it commits, so any other order takes quadratic time.
+func linkAll(tx *bolt.Tx, effects []*effect) error {
+	type entry struct{ key, value []byte }
+	var refs, claims []entry
+	for _, e := range effects {
+		for _, r := range e.new.refs {
+			refs = append(refs, entry{key: refKey(r.Target, e.key)})
+		}
+		for _, c := range e.new.claims {
+			claims = append(claims, entry{claimKey(e.key, c.Token), []byte(e.key.Name)})
+		}
+		if err := linkExpiry(tx, e.key, e.new); err != nil {
 			return err
 		}
 	}
-	for _, c := range s.claims {
-		if err := claims.Put(claimKey(key, c.Token), []byte(key.Name)); err != nil {
-			return err
+	put := func(bucket *bolt.Bucket, entries []entry) error {
+		slices.SortStableFunc(entries, func(a, b entry) int { return bytes.Compare(a.key, b.key) })
+		for _, e := range entries {
+			if err := bucket.Put(e.key, e.value); err != nil {
+				return err
+			}
 		}
+		return nil
 	}
-	return linkExpiry(tx, key, s)
+	if err := put(tx.Bucket(bucketRefs), refs); err != nil {
+		return err
+	}
+	return put(tx.Bucket(bucketClaims), claims)
 }
 
 // unlink removes a resource from the indexes.

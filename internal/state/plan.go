@@ -215,6 +215,7 @@ func (p *plan) apply() error {
 			}
 		}
 	}
+	var stored []*effect
 	for _, e := range p.order {
 		if !e.changed() {
 			continue
@@ -232,11 +233,9 @@ func (p *plan) apply() error {
 		if err := bucket.Put(itemKey(e.key), e.new.encode()); err != nil {
 			return err
 		}
-		if err := link(p.tx, e.key, e.new); err != nil {
-			return err
-		}
+		stored = append(stored, e)
 	}
-	return nil
+	return linkAll(p.tx, stored)
 }
 
 // getStored reads a resource with its links; nil if it does not exist.

@@ -58,6 +58,9 @@ func (g generator) cachingConfig(t *rapid.T, keyVersion int) config {
 	}
 	use := slices.Concat(before, []step{g.stepOf(t, "cache")}, after)
 	c.namespaces["a"].put(route{name: "rest", pattern: len(patterns) - 1, methods: []string{"*"}, use: use})
+	if oneIn(t, "twin", 3) { // its steps are the same, so it has the same cache
+		c.namespaces["a"].put(route{name: "twin", pattern: len(patterns) - 1, methods: []string{"*"}, use: slices.Clone(use), when: paidTenant})
+	}
 	return c
 }
 
@@ -151,7 +154,7 @@ func (c *testCase) write(t *rapid.T) {
 		writer.path, writer.extra = "/users/7", "X-Location: "+uri
 	}
 	writer.client = c.drawClientFor(t, writer.target, true)
-	route := c.config.routeOf(writer.target)
+	route := c.config.routeOf(writer)
 	if route == nil || reader.credentials[inQuery] != nil || writer.credentials[inQuery] != nil { // a key may stay in the URL
 		return
 	}
@@ -196,7 +199,7 @@ func (c *testCase) checkTransparent(t *rapid.T, r request, id string, got outcom
 
 // limitsBeforeCache returns the number of limits that a request passes before a cache. Of several, it prefers observed.
 func (c *testCase) limitsBeforeCache(r request, observed int) (first int) {
-	route := c.config.routeOf(r.target)
+	route := c.config.routeOf(r)
 	if route == nil || r.sent() != r.path || r.method == http.MethodHead { // the model does not predict the route
 		return observed
 	}

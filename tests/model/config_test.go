@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -17,12 +18,14 @@ type object = map[string]any
 type config struct {
 	namespaces map[string]*namespace
 	hosts      map[string]string // the namespace of each host
+	subdomain  string            // of the hosts, to which requests are sent
 }
 
 type namespace struct {
-	strict bool
-	use    []step
-	routes []route
+	strict     bool
+	jsonErrors bool
+	use        []step
+	routes     []route
 	// keyVersion is part of each key's value, so that raising it revokes them all.
 	keyVersion int
 }
@@ -36,29 +39,33 @@ type route struct {
 	serviceUse []step
 	module     bool // the guard module is the route's own
 	stripPath  bool
+	rewrite    bool
+	hosts      []string // with # for the subdomain
+	when       *condition
 }
 
 var (
 	namespaceNames = []string{"a", "b"}
 	hostNames      = []string{"shop.test", "blog.test"}
 	methodLists    = [][]string{{"GET"}, {"*"}, {"GET", "POST"}, {"POST"}}
+	hostLists      = [][]string{nil, nil, nil, nil, {"*.test"}, {"*.shop.test"}, {"#.shop.test"}, {"#.blog.test", "*.shop.test"}}
 )
 
-// patterns are listed by precedence.
+// patterns are listed by precedence. The group of a regular expression is the parameter or the wildcard.
 var patterns = []struct {
 	source  string
 	matches *regexp.Regexp
 }{
 	{"/admin", regexp.MustCompile(`^/admin$`)},
 	{"/admin/health", regexp.MustCompile(`^/admin/health$`)},
-	{"/admin/*", regexp.MustCompile(`^/admin/`)},
-	{"/public/*", regexp.MustCompile(`^/public/`)},
-	{"/reports/{name}.pdf", regexp.MustCompile(`^/reports/[^/]+\.pdf$`)},
-	{"/reports/*", regexp.MustCompile(`^/reports/`)},
-	{"/users/{id:[0-9]+}", regexp.MustCompile(`^/users/[0-9]+$`)},
-	{"/users/{name}", regexp.MustCompile(`^/users/[^/]+$`)},
-	{"/{section}/x", regexp.MustCompile(`^/[^/]+/x$`)},
-	{"/*", regexp.MustCompile(`^/`)},
+	{"/admin/*", regexp.MustCompile(`^/admin/(.*)`)},
+	{"/public/*", regexp.MustCompile(`^/public/(.*)`)},
+	{"/reports/{name}.pdf", regexp.MustCompile(`^/reports/([^/]+)\.pdf$`)},
+	{"/reports/*", regexp.MustCompile(`^/reports/(.*)`)},
+	{"/users/{id:[0-9]+}", regexp.MustCompile(`^/users/([0-9]+)$`)},
+	{"/users/{name}", regexp.MustCompile(`^/users/([^/]+)$`)},
+	{"/{section}/x", regexp.MustCompile(`^/([^/]+)/x$`)},
+	{"/*", regexp.MustCompile(`^/(.*)`)},
 }
 
 // paths are the pages of the upstream, in their canonical spelling.
@@ -68,14 +75,58 @@ func (r route) serves(method string) bool {
 	return r.methods[0] == "*" || slices.Contains(r.methods, method)
 }
 
-// match returns the route of a request, or nil.
-func (n *namespace) match(method, path string) (best *route) {
-	for i, r := range n.routes {
-		if r.serves(method) && patterns[r.pattern].matches.MatchString(path) && (best == nil || r.pattern < best.pattern) {
-			best = &n.routes[i]
+// reach ranks the route among those that match a host and path: lower is earlier. It is negative if the route lacks the host.
+func (r route) reach(host string) int {
+	if r.hosts == nil {
+		return 3*len(patterns) + r.pattern
+	}
+	for tier, name := range []string{"#." + host, "*." + host, "*.test"} {
+		if slices.Contains(r.hosts, name) {
+			return tier*len(patterns) + r.pattern
 		}
 	}
-	return best
+	return -1
+}
+
+// match returns the route of a request, or nil, also if a condition cannot be evaluated.
+func (n *namespace) match(req request) *route {
+	var matching []*route
+	for i, r := range n.routes {
+		if r.serves(req.method) && r.reach(req.host) >= 0 && patterns[r.pattern].matches.MatchString(req.path) {
+			matching = append(matching, &n.routes[i])
+		}
+	}
+	turn := func(r *route) string { return map[bool]string{true: r.name, false: "~"}[r.when != nil] }
+	slices.SortFunc(matching, func(a, b *route) int {
+		return cmp.Or(a.reach(req.host)-b.reach(req.host), cmp.Compare(turn(a), turn(b)))
+	})
+	for _, r := range matching {
+		if r.when == nil {
+			return r
+		}
+		if holds, decided := r.when.holds(&visit{request: req}); !decided {
+			return nil
+		} else if holds {
+			return r
+		}
+	}
+	return nil
+}
+
+// variable finds the parameter or the wildcard of a pattern.
+var variable = regexp.MustCompile(`\{(\w+)|(\*)`)
+
+// template returns the route's value of rewrite.
+func (r route) template() string {
+	if found := variable.FindStringSubmatch(patterns[r.pattern].source); found != nil {
+		return "/moved/{" + found[1] + found[2] + "}"
+	}
+	return "/moved/"
+}
+
+// upstreamPath returns what rewrite makes of a path.
+func (r route) upstreamPath(path string) string {
+	return "/moved/" + strings.Join(patterns[r.pattern].matches.FindStringSubmatch(path)[1:], "")
 }
 
 // chain returns the steps of a route in the order in which they run.
@@ -96,23 +147,15 @@ func (n *namespace) chain(r *route) []step {
 // put adds a route, in place of those that have its name or conflict with it.
 func (n *namespace) put(r route) {
 	n.routes = append(slices.DeleteFunc(n.routes, func(other route) bool {
-		return other.name == r.name || other.pattern == r.pattern && (other.serves("GET") && r.serves("GET") || other.serves("POST") && r.serves("POST"))
+		sameHost := other.hosts == nil && r.hosts == nil || slices.ContainsFunc(r.hosts, func(host string) bool { return slices.Contains(other.hosts, host) })
+		return other.name == r.name || sameHost && other.when == r.when && other.pattern == r.pattern && (other.serves("GET") && r.serves("GET") || other.serves("POST") && r.serves("POST"))
 	}), r)
 }
 
-// dropMisplacedModules removes the modules from namespaces and services, which cannot list them.
-func (n *namespace) dropMisplacedModules() {
-	isModule := func(s step) bool { return s.module != "" }
-	n.use = slices.DeleteFunc(n.use, isModule)
-	for i, r := range n.routes {
-		n.routes[i].serviceUse = slices.DeleteFunc(r.serviceUse, isModule)
-	}
-}
-
 func (c config) clone() config {
-	out := config{namespaces: map[string]*namespace{}, hosts: maps.Clone(c.hosts)}
+	out := config{namespaces: map[string]*namespace{}, hosts: maps.Clone(c.hosts), subdomain: c.subdomain}
 	for name, n := range c.namespaces {
-		out.namespaces[name] = &namespace{n.strict, slices.Clone(n.use), slices.Clone(n.routes), n.keyVersion}
+		out.namespaces[name] = &namespace{n.strict, n.jsonErrors, slices.Clone(n.use), slices.Clone(n.routes), n.keyVersion}
 		for i := range n.routes {
 			r := &out.namespaces[name].routes[i]
 			r.use, r.serviceUse = slices.Clone(r.use), slices.Clone(r.serviceUse)
@@ -124,30 +167,42 @@ func (c config) clone() config {
 func (g generator) config(t *rapid.T, keyVersion int) config {
 	c := config{namespaces: map[string]*namespace{}, hosts: map[string]string{}}
 	for i, name := range namespaceNames {
-		n := &namespace{strict: rapid.Bool().Draw(t, "strictPaths"), use: g.steps(t, 0, 1, 2), keyVersion: keyVersion}
+		n := &namespace{strict: rapid.Bool().Draw(t, "strictPaths"), jsonErrors: rapid.Bool().Draw(t, "errors"), use: g.steps(t, 0, 1, 2), keyVersion: keyVersion}
 		if !oneIn(t, "no catch-all", 4) {
 			n.put(route{name: "rest", pattern: len(patterns) - 1, methods: []string{"*"}})
 		}
 		for range rapid.IntRange(2, 6).Draw(t, "routes") {
 			n.put(g.route(t))
 		}
-		n.dropMisplacedModules()
 		c.namespaces[name], c.hosts[hostNames[i]] = n, name
 	}
 	return c
 }
 
 func (g generator) route(t *rapid.T) route {
-	return route{
+	r := route{
 		name: fmt.Sprint("r", index(t, "name", 8)), pattern: index(t, "pattern", len(patterns)), methods: pick(t, "methods", methodLists...),
 		use: g.steps(t, 0, 1, 1, 2, 3), serviceUse: g.steps(t, 0, 0, 0, 1), module: oneIn(t, "module", 10), stripPath: oneIn(t, "stripPath", 8),
+		hosts: pick(t, "hosts", hostLists...), when: g.routeCondition(t),
 	}
+	r.rewrite = !r.stripPath && oneIn(t, "rewrite", 8)
+	if r.when != nil && rapid.Bool().Draw(t, "beside the catch-all") {
+		r.pattern = len(patterns) - 1
+	}
+	return r
+}
+
+// routeCondition draws nil, or a condition that needs no earlier step.
+func (g generator) routeCondition(t *rapid.T) *condition {
+	if c := g.condition(t); c != nil && !strings.Contains(c.source, "http.auth.") {
+		return c
+	}
+	return nil
 }
 
 // edit makes one change of the kinds that an operator makes.
 func (g generator) edit(t *rapid.T, c config) {
 	n := c.namespaces[pick(t, "namespace", namespaceNames...)]
-	defer n.dropMisplacedModules()
 	if len(n.routes) == 0 {
 		n.put(g.route(t))
 		return
@@ -155,7 +210,7 @@ func (g generator) edit(t *rapid.T, c config) {
 	i := index(t, "route", len(n.routes))
 	r := n.routes[i]
 	list := pick(t, "list", &n.use, &n.routes[i].use, &n.routes[i].use, &n.routes[i].serviceUse)
-	kind := pick(t, "edit", "put route", "delete route", "move route", "toggle module", "toggle strictPaths", "move host", "revoke keys",
+	kind := pick(t, "edit", "put route", "delete route", "move route", "change hosts", "change route condition", "toggle module", "toggle strictPaths", "move host", "revoke keys",
 		"insert step", "delete step", "replace options", "replace condition", "reorder steps", "move step")
 	if len(*list) == 0 && (strings.HasSuffix(kind, "step") || strings.HasPrefix(kind, "replace")) {
 		kind = "insert step"
@@ -168,6 +223,12 @@ func (g generator) edit(t *rapid.T, c config) {
 		n.routes = slices.Delete(n.routes, i, i+1)
 	case "move route":
 		r.pattern, r.methods = index(t, "pattern", len(patterns)), pick(t, "methods", methodLists...)
+		n.put(r)
+	case "change hosts":
+		r.hosts = pick(t, "hosts", hostLists...)
+		n.put(r)
+	case "change route condition":
+		r.when = g.routeCondition(t)
 		n.put(r)
 	case "toggle module":
 		n.routes[i].module = !r.module
@@ -213,7 +274,7 @@ func (c config) resources(upstream string) map[resourceID]string {
 		add(resourceID{"domain", name, host}, object{"patterns": []string{"*." + host}})
 	}
 	for name, n := range c.namespaces {
-		add(resourceID{"namespace", "", name}, object{"strictPaths": n.strict, "use": n.use})
+		add(resourceID{"namespace", "", name}, object{"strictPaths": n.strict, "errors": map[bool]string{true: "json"}[n.jsonErrors], "use": n.use})
 		for consumer := range plans {
 			add(resourceID{"key", name, consumer}, object{"consumer": consumer, "value": keyValue(name, consumer, n.keyVersion)})
 		}
@@ -222,6 +283,15 @@ func (c config) resources(upstream string) map[resourceID]string {
 			fields := object{"paths": []string{patterns[r.pattern].source}, "methods": r.methods, "service": r.name, "use": r.use, "stripPath": r.stripPath}
 			if r.module {
 				fields["modules"] = []string{"guard"}
+			}
+			if r.hosts != nil {
+				fields["hosts"] = strings.Fields(strings.ReplaceAll(strings.Join(r.hosts, " "), "#", c.subdomain))
+			}
+			if r.when != nil {
+				fields["when"] = r.when.source
+			}
+			if r.rewrite {
+				fields["rewrite"] = r.template()
 			}
 			add(resourceID{"route", name, r.name}, fields)
 		}

@@ -38,6 +38,7 @@ func TestAccessModel(t *testing.T) {
 		c := newCase(t)
 		c.generator = c.system.generator.focus(t)
 		c.config = c.generator.config(t, cases*1000)
+		c.config.subdomain = c.subdomain
 		c.store(t, c.config)
 		t.Repeat(map[string]func(*rapid.T){"browse": c.browse, "crowd": c.crowd, "respell": c.respell, "change": c.change})
 	}))
@@ -45,6 +46,7 @@ func TestAccessModel(t *testing.T) {
 		c := newCase(t)
 		c.generator = c.system.generator.focusOnCaches(t)
 		c.config = c.generator.cachingConfig(t, cases*1000)
+		c.config.subdomain = c.subdomain
 		c.store(t, c.config)
 		t.Repeat(map[string]func(*rapid.T){"crowd": c.crowd, "namesakes": c.namesakes, "resume": c.resume, "linger": c.linger, "write": c.write, "change": c.change})
 	}))
@@ -55,7 +57,8 @@ func TestAccessModel(t *testing.T) {
 	// The properties must not hold merely because nothing happens.
 	t.Log(seen)
 	for _, event := range append(stepKinds(), "rejection", "cache hit", "ambiguous path", "502", "opening", "stream", "transparent hit",
-		"206", "304", "412", "416", "revalidation", "background revalidation", "namesakes", "invalidation") {
+		"206", "304", "412", "416", "revalidation", "background revalidation", "namesakes", "invalidation",
+		"route by host", "route by condition", "rewritten path", "problem details") {
 		if seen[event] == 0 && !t.Failed() {
 			t.Errorf("no test case had: %s", event)
 		}
@@ -122,7 +125,7 @@ func (c *testCase) drawTarget(t *rapid.T) target {
 			host: pick(t, "host", hostNames...), method: pick(t, "method", "GET", "GET", "GET", "GET", "POST"), path: pick(t, "path", paths...),
 			upstream: pick(t, "upstream", "max-age=600", "max-age=600", "max-age=600", "max-age=600", "", "public, max-age=600", "private, max-age=600", "hang up", "stream"),
 		}
-	}, func(to target) bool { return c.config.routeOf(to) != nil })
+	}, func(to target) bool { return c.config.routeOf(request{target: to}) != nil })
 }
 
 func (c *testCase) drawClientFor(t *rapid.T, to target, admitted bool) client {
@@ -140,13 +143,14 @@ func prefer[T any](attempts int, draw func() T, wanted func(T) bool) (value T) {
 	return value
 }
 
-// routeOf returns the route of a target's canonical path, or nil. Upstreams treat HEAD as GET.
-func (c config) routeOf(to target) *route {
-	return c.namespaces[c.hosts[to.host]].match(strings.Replace(to.method, http.MethodHead, http.MethodGet, 1), to.path)
+// routeOf returns the route of a request's canonical path, or nil. Upstreams treat HEAD as GET.
+func (c config) routeOf(r request) *route {
+	r.method = strings.Replace(r.method, http.MethodHead, http.MethodGet, 1)
+	return c.namespaces[c.hosts[r.host]].match(r)
 }
 
 func (c config) admits(r request) bool {
-	route := c.routeOf(r.target)
+	route := c.routeOf(r)
 	if route == nil {
 		return false
 	}
@@ -172,7 +176,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	}
 	// The model predicts the outcome of these. For the others, it says only what must not happen.
 	exact := (r.spelling.loose || r.sent() == r.path) && r.method != http.MethodHead
-	route := c.config.routeOf(literal.target)
+	route := c.config.routeOf(literal)
 	var want *visit
 	var rejecting *step
 	if route != nil {
@@ -200,11 +204,17 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 		if len(got.arrived) > 0 || got.status == http.StatusInternalServerError && r.pass != "throw" {
 			t.Fatalf("got status %d, and the upstream got %v; the model rejects the request at %v", got.status, got.arrived, toJSON(rejecting))
 		}
+		if n.jsonErrors && got.status >= 400 && (rejecting == nil || rejecting.module == "") {
+			if c.seen["problem details"]++; !strings.Contains(got.body, fmt.Sprintf(`"status":%d`, got.status)) {
+				t.Fatalf("status %d has the body %q, although the namespace has errors: json", got.status, got.body)
+			}
+		}
 	case exact:
 		if wantStatus := map[bool]int{true: http.StatusBadGateway, false: http.StatusOK}[r.upstream == "hang up"]; got.status != wantStatus && r.extra == "" {
 			t.Fatalf("got status %d; the model admits the request on route %s", got.status, route.name)
 		}
 		c.checkAdmitted(t, name+"/"+route.name, n.chain(route), want, got)
+		c.checkRouted(t, r, n, route, got)
 		if byKey && r.upstream == "stream" {
 			c.seen["stream"]++
 		}
@@ -244,6 +254,24 @@ func (c *testCase) checkAdmitted(t *rapid.T, route string, chain []step, want *v
 	}
 }
 
+// checkRouted counts how a route was selected, and checks the result of its rewrite.
+func (c *testCase) checkRouted(t *rapid.T, r request, n *namespace, route *route, got outcome) {
+	if route.hosts != nil {
+		c.seen["route by host"]++
+	}
+	if route.when != nil {
+		c.seen["route by condition"]++
+	}
+	if !route.rewrite || r.sent() != r.path || slices.ContainsFunc(n.chain(route), func(s step) bool { return s.rewrites }) {
+		return
+	}
+	for _, p := range got.arrived {
+		if c.seen["rewritten path"]++; p.path != route.upstreamPath(r.path) {
+			t.Fatalf("the upstream got the path %s, want %s", p.path, route.upstreamPath(r.path))
+		}
+	}
+}
+
 // checkGuards checks that a request, which was served by the named route, has passed every guard that applies. These
 // are the guards of that route, and of the route to which the upstream's reading of the path belongs. It returns the
 // verified users, and the steps of both routes.
@@ -256,7 +284,7 @@ func (c *testCase) checkGuards(t *rapid.T, r, literal request, servedBy string) 
 	}
 	served := &n.routes[at]
 	rewrites := func(r *route) bool {
-		return r.stripPath || slices.ContainsFunc(n.chain(r), func(s step) bool { return s.rewrites })
+		return r.stripPath || r.rewrite || slices.ContainsFunc(n.chain(r), func(s step) bool { return s.rewrites })
 	}
 	v, rejecting := c.config.evaluate(literal, served, visit{anyPath: literal.path != r.sent() && rewrites(served)}, true)
 	if rejecting != nil {
@@ -264,11 +292,12 @@ func (c *testCase) checkGuards(t *rapid.T, r, literal request, servedBy string) 
 	}
 	steps = n.chain(served)
 
-	owner := c.config.routeOf(r.target)
+	owner := c.config.routeOf(r)
 	switch {
 	case owner == nil || rewrites(served) || rewrites(owner): // the upstream is asked for another page
-	case r.spelling.loose && (!n.strict || served.pattern < owner.pattern): // a more specific route stays reachable
-	case r.method == http.MethodHead && served.pattern < owner.pattern:
+	case r.spelling.loose && (!n.strict || served.reach(r.host) < owner.reach(r.host)): // a more specific route stays reachable
+	case r.sent() == "/admin/" && served.when != nil && strings.Contains(served.when.source, "/admin/"): // also if its condition makes it so
+	case r.method == http.MethodHead && served.reach(r.host) < owner.reach(r.host):
 	default:
 		if _, rejecting := c.config.evaluate(r, owner, visit{}, true); rejecting != nil {
 			t.Fatalf("route %s served the request, but %s belongs to route %s, whose step %s rejects it", servedBy, r.path, owner.name, toJSON(rejecting))
@@ -344,7 +373,7 @@ func (c *testCase) misspellUse(t *rapid.T, r *route) (response string) {
 // checkWarned checks that the response to a change has a warning if the change lets in a guest.
 func (c *testCase) checkWarned(t *rapid.T, before config, response string) {
 	for r := range guests {
-		from := before.routeOf(r.target)
+		from := before.routeOf(r)
 		if from == nil {
 			continue
 		}

@@ -97,6 +97,8 @@ type condition struct {
 
 func (c *condition) readsPath() bool { return strings.Contains(c.source, "path") }
 
+var paidTenant = &condition{`{header.X-Tenant}.startsWith('pa')`, func(v *visit) (bool, bool) { return v.tenant == "paid", true }}
+
 var conditions = []*condition{
 	{`!method('GET', 'HEAD')`, func(v *visit) (bool, bool) { return v.method == http.MethodPost, true }},
 	{`path('/admin/*')`, func(v *visit) (bool, bool) { return strings.HasPrefix(strings.ToLower(v.path), "/admin/"), true }},
@@ -104,7 +106,7 @@ var conditions = []*condition{
 	{`{path}.startsWith('/reports/')`, func(v *visit) (bool, bool) { return strings.HasPrefix(v.path, "/reports/"), true }},
 	{`header({'Authorization': '*'})`, func(v *visit) (bool, bool) { return v.credentials[inAuthorization] != nil, true }},
 	{`{header.X-Tenant} != 'free'`, func(v *visit) (bool, bool) { return v.tenant != "free", true }},
-	{`{header.X-Tenant}.startsWith('pa')`, func(v *visit) (bool, bool) { return v.tenant == "paid", true }},
+	paidTenant,
 	{`{http.auth.user.plan} != 'gold'`, func(v *visit) (bool, bool) { return v.plan != "gold", true }},
 	{`int({header.X-Level}) < 5`, func(v *visit) (bool, bool) {
 		level, err := strconv.Atoi(v.level)

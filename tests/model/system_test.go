@@ -72,6 +72,7 @@ type system struct {
 type page struct {
 	requestID string
 	route     string // as namespace/name
+	path      string
 	header    http.Header
 }
 

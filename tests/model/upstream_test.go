@@ -19,7 +19,7 @@ var cachingUpstreams = []string{"max-age=600", "max-age=600", "max-age=600", "",
 func (s *system) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	s.mu.Lock()
-	s.pages = append(s.pages, page{r.Header.Get("X-Request"), r.FormValue("route"), r.Header.Clone()})
+	s.pages = append(s.pages, page{r.Header.Get("X-Request"), r.FormValue("route"), r.URL.EscapedPath(), r.Header.Clone()})
 	h.Set("X-Page", strconv.Itoa(len(s.pages)-1))
 	s.mu.Unlock()
 	body := fmt.Sprintln(r.FormValue("route"), r.URL.EscapedPath(), r.Header["X-Variant"])

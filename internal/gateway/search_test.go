@@ -1,0 +1,193 @@
+package gateway
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// testConditions evaluates header('Name'), method('NAME'), {path}('/prefix'), {path.id}('value'), their negations with !,
+// and fails for anything else.
+type testConditions struct{}
+
+func (testConditions) Holds(condition *Chain, r *http.Request, as Reading) (holds bool, _ error) {
+	when, negated := strings.CutPrefix(condition.When, "!")
+	name, arg, _ := strings.Cut(strings.TrimSuffix(when, "')"), "('")
+	switch name {
+	case "header":
+		holds = r.Header.Get(arg) != ""
+	case "method":
+		holds = cmp.Or(as.Method, r.Method) == arg
+	case "{path}":
+		holds = strings.HasPrefix(cmp.Or(as.Path, r.URL.Path), arg)
+	case "{path.id}":
+		holds = as.Params[0].Value == arg
+	default:
+		return false, errors.New("broken")
+	}
+	return holds != negated, nil
+}
+
+// routesOf compiles the routes of parseChanges.
+func routesOf(t *testing.T, text string) *namespace {
+	t.Helper()
+	var routes []*resource.Route
+	for _, c := range parseChanges(text) {
+		routes = append(routes, c.Object.(*resource.Route))
+	}
+	return testNamespace(t, routes...)
+}
+
+// send matches a request such as "GET a.io/path Name=value".
+func send(t *testing.T, n *namespace, request string) (Match, *http.Request, string) {
+	t.Helper()
+	words := strings.Fields(request)
+	host, path, _ := strings.Cut(words[1], "/")
+	r := testRequest(t, words[0], "/"+path)
+	r.Host = host
+	for _, header := range words[2:] {
+		name, value, _ := strings.Cut(header, "=")
+		r.Header.Set(name, cmp.Or(value, "1"))
+	}
+	m, err := n.router.match(r, testConditions{})
+	if se, ok := errors.AsType[*StatusError](err); ok {
+		return m, r, strings.TrimSpace(fmt.Sprint(se.Status, " ", strings.Join(se.Allow, ",")))
+	}
+	return m, r, m.Plan.route.Name
+}
+
+func TestHostsAndConditions(t *testing.T) {
+	const preflight = " Origin Access-Control-Request-Method=POST"
+	for name, tt := range map[string]struct {
+		routes string
+		strict bool
+		want   map[string]string
+	}{
+		"the host comes before the path": {
+			routes: "route exact GET /* @a.b.io,[::1]; route long * /l/* @*.b.io; route short * /*  @*.io; route any * /l/x; route post POST /p @p.test",
+			want: map[string]string{
+				"GET a.b.io/l/x": "exact", "GET A.B.IO.:80/l/x": "exact", "GET [0::1]:80/": "exact", "PUT a.b.io/l/x": "long", "PUT a.b.io/x": "short",
+				"GET x.y.b.io/l/x": "long", "GET b.io/l/x": "short", "GET xb.io/l/x": "short", "GET io/l/x": "any", "GET /l/x": "any",
+				"GET p.test/p": "405 POST", "GET q.test/p": "404", "GET " + strings.Repeat("a.", 1000) + "b.io/l/x": "long",
+			},
+		},
+		"names, then no condition, then wider patterns": {
+			routes: "route z * /s/* ?header('Z'); route b * /s/* ?header('B'); route a GET /s/*; route wide * /* ?header('W'); route narrow * /s/n",
+			want: map[string]string{
+				"GET /s/x B Z": "b", "GET /s/x Z W": "z", "GET /s/x W": "a", "PUT /s/x W": "wide", "PUT /s/x": "405 GET,HEAD", "GET /x": "404", "GET /s/n B": "narrow",
+			},
+		},
+		"a condition fails only where it is reached": {
+			routes: "route a GET /a ?header('A'); route b GET /a ?broken; route c * /a; route d GET /d ?broken",
+			want:   map[string]string{"GET /a A": "a", "GET /a": "500", "PUT /a": "c", "PUT /d": "405 GET,HEAD"},
+		},
+		"conditions see the method and the parameters in question": {
+			routes: "route get * /a ?method('GET') login; route me GET /u/{id} ?{path.id}('me'); route open * /*",
+			want:   map[string]string{"HEAD /a": "get", "PUT /a": "open", "GET /u/m%65": "me", "GET /u/you": "open"},
+		},
+		"preflights": {
+			routes: "route beta * /s ?header('B'); route plain * /s; route y * /only ?header('Y'); route x * /only ?header('X'); route rest * /*;" +
+				"route admin * /* ?{path}('/admin') login; route post POST /p @a.io ?header('B') compress",
+			want: map[string]string{
+				"OPTIONS /s" + preflight: "plain", "OPTIONS /only" + preflight: "x", "OPTIONS /only": "rest",
+				"OPTIONS /admin" + preflight: "admin", "OPTIONS /other" + preflight: "rest",
+			},
+		},
+		"a preflight for another method": {
+			routes: "route post POST /p @a.io ?header('B') compress",
+			want:   map[string]string{"OPTIONS a.io/p" + preflight: "post", "OPTIONS b.io/p" + preflight: "404"},
+		},
+		"ambiguous paths": {
+			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}('/p/') login",
+			want: map[string]string{
+				"GET a.io//h/x": "400", "GET b.io//h/x": "open", "GET //b/x B": "400", "GET //b/x": "open", "GET //p/x": "400", "GET /x/../p/x": "400",
+				"GET /x/..%2Fp/x": "400", "GET /P/x": "open", "GET a.io/H/x": "open",
+			},
+		},
+		"strictPaths": {
+			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}('/p/') login",
+			strict: true,
+			want: map[string]string{
+				"GET a.io/H/x": "400", "GET b.io/H/x": "open", "GET /B/x B": "400", "GET /b B": "400", "GET /B/x": "open", "GET /P/x": "400", "GET /p": "400", "GET /x/": "open",
+			},
+		},
+		"a public route with a negated condition": {
+			routes: "route open * /* ?!{path}('/admin/'); route closed * /* login",
+			strict: true,
+			want:   map[string]string{"GET /Admin/x": "400", "GET /admin%2Fx": "closed", "GET /x/..%2Fadmin/x": "400", "GET /Other/": "open"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := routesOf(t, tt.routes)
+			n.router.strict = tt.strict
+			for request, want := range tt.want {
+				if _, _, got := send(t, n, request); got != want {
+					t.Errorf("%.60s: got %s, want %s", request, got, want)
+				}
+			}
+		})
+	}
+}
+
+// upstreamURI returns what the upstream gets for a request, or the status of the error.
+func upstreamURI(t *testing.T, n *namespace, target string) string {
+	t.Helper()
+	m, r, result := send(t, n, "GET "+target)
+	if m.Plan == nil {
+		return result
+	}
+	return (&Exchange{plan: m.Plan, match: m, now: m.Plan.service.targets[0]}).url(r.URL).RequestURI()
+}
+
+func TestRewrite(t *testing.T) {
+	n := routesOf(t, "route u * /u/{id}/*,/ü/x/{other}/{id}/* =/v2/{id}/{*}; route f * /f/{name}.pdf =/é/{name}; route a * /a* =/x/{*}; route j * /j* =/x{*};"+
+		"route fixed * /fixed =/; route s * /s* strip; route guarded * /a/secret login")
+	for target, want := range map[string]string{
+		"/u/7/a/b?q=%20&r": "/v2/7/a/b?q=%20&r", "/u/%37%2f/%41%2F%25": "/v2/%37%2f/%41%2F%25", "/u/7/": "/v2/7/", "/u/7//a": "/v2/7//a",
+		"/%C3%BC/x/%2525/7/a": "/v2/7/a", "/u/7/a/../b": "/v2/7/b", "/f/a.b.pdf": "/%C3%A9/a.b", "/fixed?a": "/?a",
+		"/a": "/x/", "/a/b": "/x/b", "/ab": "/x/b", "/j/b": "/x/b", "/jb": "/xb", "/s/b": "/b", "/sb": "/b", "/s": "/", "/s//b": "//b",
+		"/f/...pdf": "400", "/a../x": "400", "/u/..%2F/x": "400", "/u/7/..%5Cx": "400", "/u/..;/x": "400", "/asecret": "400",
+	} {
+		if got := upstreamURI(t, n, target); got != want {
+			t.Errorf("%s: got %s, want %s", target, got, want)
+		}
+	}
+}
+
+// A template that repeats its pattern changes no byte, and no value leads out of the template's prefix.
+func TestRewriteKeepsBytes(t *testing.T) {
+	n := routesOf(t, "route r * /p/{a}-{b}/* =/p/{a}-{b}/{*}")
+	rnd, parts := rand.New(rand.NewPCG(1, 2)), strings.Fields("a - . .. / ; %2F %2f %25 %252F %2D %41 %C3%BC %FF %5C %2e")
+	passed := 0
+	for range 3000 {
+		target := "/p/"
+		for _, separator := range []string{"-", "/", ""} {
+			for range 1 + rnd.IntN(3) {
+				target += parts[rnd.IntN(len(parts))]
+			}
+			target += separator
+		}
+		got := upstreamURI(t, n, target)
+		if got[0] != '/' {
+			continue
+		}
+		passed++
+		decoded, _ := url.PathUnescape(got)
+		// The hyphen between the parameters is the template's, however the client has written it.
+		plain := strings.NewReplacer("%2D", "-").Replace
+		if plain(got) != plain(urlpath.Clean(target)) || strings.Contains(strings.ReplaceAll(decoded, `\`, "/")+"/", "/../") {
+			t.Fatalf("%s becomes %s", target, got)
+		}
+	}
+	if passed < 1000 {
+		t.Errorf("only %d paths were accepted", passed)
+	}
+}
