@@ -46,7 +46,7 @@ func (n *namespace) near(r *http.Request, conditions offline, method, path strin
 			unmet = f.plan.unmet(r, conditions, method, path, won)
 		}
 		switch {
-		case fits && f.otherHosts:
+		case fits && f.otherHosts && (won == nil || won.host == anyHost):
 			why = "its hosts are " + abbreviate(f.plan.route.Hosts)
 		case f.otherHosts:
 			continue

@@ -23,7 +23,8 @@ type compiled struct {
 	// credentials, so they can be removed only after the last step.
 	identity, ambiguous []string
 
-	params gateway.ParamReader
+	params        gateway.ParamReader
+	readsCaptures bool // whether a step has a placeholder such as {re.1}
 
 	when *condition.Condition // of a route, in a chain without steps
 
@@ -61,6 +62,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 			return c
 		}
 		steps[i].index = i
+		c.readsCaptures = c.readsCaptures || capture.MatchString(source.When) || capture.Match(source.Options)
 	}
 	c.steps = arrange(chain, steps)
 	for i, st := range slices.Backward(c.steps) {

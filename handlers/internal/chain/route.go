@@ -16,6 +16,9 @@ import (
 // setByChain matches the placeholders that get their values after a route has matched.
 var setByChain = regexp.MustCompile(`\{http\.(auth|dgate)\.[\w.-]+\}`)
 
+// capture matches the placeholders for the groups of regular expressions.
+var capture = regexp.MustCompile(`\{(re|http\.regexp)\.`)
+
 // TryCondition checks the condition of a route.
 func (s *Set) TryCondition(when string) (warnings []string, _ error) {
 	c := newCompiled()
@@ -76,8 +79,8 @@ func (s *Set) LiveInput(when *gateway.Chain) string {
 	return c.when.LiveInput()
 }
 
-// capture sets the placeholders {re.*} from the regular expressions in the condition of the matched route.
-func (s *Set) capture(when *gateway.Chain, r *http.Request) {
+// setCaptures sets the placeholders {re.*} from the regular expressions in the condition of the matched route.
+func (s *Set) setCaptures(when *gateway.Chain, r *http.Request) {
 	if s.rehearsal { // which adds chains as it meets them
 		_ = s.Add(when) // c.err below
 	}

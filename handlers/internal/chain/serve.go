@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
@@ -66,8 +67,8 @@ func (s *Set) Serve(chain *gateway.Chain, m gateway.Match, w http.ResponseWriter
 // that the client has sent.
 func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *http.Request) {
 	state.Chain, state.Index = chain, 0
-	if when := chain.Match.Captures(); when != nil {
-		s.capture(when, r)
+	if when := chain.Match.Captures(); when != nil && c.readsCaptures {
+		s.setCaptures(when, r)
 	}
 	for _, name := range c.identity {
 		delete(r.Header, name)
@@ -104,6 +105,11 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	for _, name := range l.ambiguous {
 		if slices.Equal(r.Header[name], l.sent[name]) {
 			delete(r.Header, name)
+		}
+	}
+	if l.readsCaptures {
+		if when := l.chain.Match.Captures(); when != nil && strings.Contains(when.When, "header_regexp") {
+			state.Guards++ // the response may depend on a header that is in no cache key
 		}
 	}
 	return l.last.ServeHTTP(w, r)
