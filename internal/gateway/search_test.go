@@ -191,3 +191,28 @@ func TestRewriteKeepsBytes(t *testing.T) {
 		t.Errorf("only %d paths were accepted", passed)
 	}
 }
+
+// BenchmarkHosts matches requests for 1,000 of 10,000 routes that differ only in their hosts.
+func BenchmarkHosts(b *testing.B) {
+	for name, format := range map[string]string{"exact": "t%d.example.com", "wildcard": "*.t%d.example.com"} {
+		var routes []*resource.Route
+		var requests []*http.Request
+		for i := range 10_000 {
+			host := fmt.Sprintf(format, i)
+			routes = append(routes, &resource.Route{Hosts: []string{host}, Paths: []string{"/api/{id}"}})
+			if i%10 == 0 {
+				r := testRequest(b, "GET", "/api/42")
+				r.Host, requests = strings.Replace(host, "*", "www", 1), append(requests, r)
+			}
+		}
+		rt := testNamespace(b, routes...).router
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for i := 0; b.Loop(); i++ {
+				if _, err := rt.match(requests[i%len(requests)], nil); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
