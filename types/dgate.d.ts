@@ -15,6 +15,8 @@ declare namespace DGate {
 		tags?: string[];
 		/** Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore. */
 		strictPaths?: boolean;
+		/** json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds. */
+		errors?: string;
 		/** Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's. */
 		use?: Step[];
 	}
@@ -77,18 +79,24 @@ declare namespace DGate {
 		tags?: string[];
 	}
 
-	/** Paths and methods to match, the service to proxy to, and the modules to run. */
+	/** Hosts, paths and methods to match, the service to proxy to, and the modules to run. */
 	interface Route {
 		/** Name of the route. */
 		name: string;
+		/** Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace. */
+		hosts?: string[];
 		/** Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*. */
 		paths: string[];
 		/** HTTP methods, such as GET or PROPFIND, or * alone for any method. */
 		methods: string[];
+		/** Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches. */
+		when?: string;
 		/** Send the client's Host header upstream instead of the service's. */
 		preserveHost?: boolean;
 		/** Remove the matched part of the path before proxying. */
 		stripPath?: boolean;
+		/** Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}. */
+		rewrite?: string;
 		/** Service to proxy to; without one, a module must respond. */
 		service?: string;
 		/** Namespace of the route, its service and its modules. */
@@ -204,7 +212,7 @@ declare namespace DGate {
 		/** Role of the token: read, write or admin. */
 		role: string;
 		/** Namespaces that the role applies to, or * for all. The admin role requires *. */
-		namespaces?: string[];
+		namespaces: string[];
 		/** SHA-256 of the token, as 64 hexadecimal digits. Required unless value is given. */
 		hash?: string;
 		/** Plaintext token of at least 16 characters, instead of hash. Never stored or returned. */
