@@ -212,7 +212,7 @@ declare namespace DGate {
 		/** Role of the token: read, write or admin. */
 		role: string;
 		/** Namespaces that the role applies to, or * for all. The admin role requires *. */
-		namespaces: string[];
+		namespaces?: string[];
 		/** SHA-256 of the token, as 64 hexadecimal digits. Required unless value is given. */
 		hash?: string;
 		/** Plaintext token of at least 16 characters, instead of hash. Never stored or returned. */

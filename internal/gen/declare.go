@@ -56,7 +56,8 @@ func kinds(b *bytes.Buffer) {
 		fmt.Fprintf(b, "\t/** %s */\n\tinterface %s {\n", kind.Help, capital(kind.Name))
 		for _, f := range kind.Fields {
 			optional := "?"
-			if f.Required || f.Type == "strings" && f.Default != "" || slices.Contains(kind.KeyFields(), f.Name) {
+			stored := kind.Name == "route" && f.Name == "methods" // optional, but validation fills it in
+			if f.Required || stored || slices.Contains(kind.KeyFields(), f.Name) {
 				optional = ""
 			}
 			help := f.Help
