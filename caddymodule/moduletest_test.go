@@ -95,9 +95,10 @@ test("nope", async () => {
 	const gw = gateway({ routes: [{ name: "a", paths: ["/a"], methods: ["GET"], use: [{ "key-auth": {} }] }] });
 	await gw.fetch("/nope");
 	await gw.fetch("/a");
+	await gateway({ namespaces: [{ name: "default", errors: "json" }] }).fetch("/json");
 });`)
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
-	for _, want := range []string{"responded with 404: no route for /nope", "responded with 401: the request has no key"} {
+	for _, want := range []string{"responded with 404: no route for /nope", "responded with 404: no route for /json", "responded with 401: the request has no key"} {
 		if len(result.Tests) != 1 || !slices.ContainsFunc(result.Tests[0].Lines, func(l moduletest.Line) bool { return l.Text == want }) {
 			t.Errorf("%q is not in %+v", want, result)
 		}

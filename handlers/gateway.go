@@ -72,6 +72,7 @@ type Gateway struct {
 	headers GlobalHeaders
 	logger  *zap.Logger
 	debug   bool
+	offline bool // no Caddy server logs its errors
 }
 
 // CaddyModule implements [caddy.Module].
@@ -97,7 +98,7 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 
 // NewGateway returns a handler for use outside a Caddy server.
 func NewGateway(app App, logger *zap.Logger) *Gateway {
-	return &Gateway{app: app, logger: logger, headers: app.GlobalHeaderList()}
+	return &Gateway{app: app, logger: logger, headers: app.GlobalHeaderList(), offline: true}
 }
 
 var (

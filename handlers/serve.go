@@ -40,10 +40,18 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	defer func() { h.record(&route, r, out.FinalStatus(err), err) }()
 	if err = h.run(&route, out, r); err != nil {
 		out.AddGlobalHeaders()
-		if h.writeProblem(&route, out, r, err) {
+		written := h.writeProblem(&route, out, r, err)
+		switch {
+		case h.offline:
+			request.LogOfflineError(h.logger, err)
+		case written:
+			request.LogError(h.logger, r, route.state, err)
+		default:
+			request.LogHandledError(h.logger, r, route.state, err)
+		}
+		if written {
 			return nil
 		}
-		request.LogHandledError(h.logger, r, route.state, err)
 		err = request.HandlerError(out, err, h.debug)
 		return err
 	}
@@ -116,7 +124,6 @@ func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Reques
 	if !ok || w.Status != 0 || status < http.StatusBadRequest || status == gateway.StatusClientClosed {
 		return false
 	}
-	request.LogError(h.logger, r, route.state, err)
 	request.SetErrorHeaders(w.Header(), err, h.debug)
 	if cors != nil && route.Err == nil && r.Method != http.MethodOptions && !request.HasCORS(w.Header()) { // the chain has ended before its cors step
 		// The step sets its headers and returns the nil of this handler.

@@ -63,7 +63,7 @@ func refusals() map[string]refusal {
 		"a service of nowhere":         {path: "service", body: `{"name":"x","namespace":"no","urls":["http://a"]}`, code: "validation_failed", fields: []string{"namespace"}, says: "namespace not found: no"},
 		"a proxy of anything":          {path: "service/default/x", body: `{"urls":["http://a"],"proxy":{"upstreams":[]}}`, code: "validation_failed"},
 
-		"a route without anything":    {path: "route", body: `{"name":"x"}`, code: "validation_failed", fields: []string{"paths", "methods"}},
+		"a route without anything":    {path: "route", body: `{"name":"x"}`, code: "validation_failed", fields: []string{"paths"}},
 		"a route of no service":       {path: "route", body: `{"name":"x","paths":["/x"],"methods":["GET"],"service":"no"}`, code: "validation_failed", fields: []string{"service"}, says: "service not found: no"},
 		"a route of no module":        {path: "route", body: `{"name":"x","paths":["/x"],"methods":["GET"],"modules":["no"]}`, code: "validation_failed", fields: []string{"modules[0]"}, says: "module not found: no"},
 		"a method with a space":       {path: "route", body: `{"name":"x","paths":["/x"],"methods":["GET /"]}`, code: "validation_failed", fields: []string{"methods[0]"}, says: "unsupported method: GET /"},

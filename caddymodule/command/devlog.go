@@ -92,7 +92,9 @@ func (w logWriter) Write(line []byte) (int, error) {
 func (s *screen) entry(e entry) {
 	module, ofModule := strings.CutPrefix(e.Logger, "dgate.module.")
 	text := e.Msg
-	if e.Error != "" {
+	if e.Error != "" && e.Logger == "http.handlers.dgate" && e.Status != 0 { // the cause of a response, as Caddy logs it
+		text = e.Error
+	} else if e.Error != "" {
 		text += ": " + e.Error
 	}
 	before := s.failure

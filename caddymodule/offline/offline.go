@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/caddyserver/caddy/v2"
@@ -23,7 +22,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
-	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -165,16 +163,6 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	failed, ok := errors.AsType[caddyhttp.HandlerError](err)
 	if ok && failed.StatusCode != 0 {
 		status = failed.StatusCode
-	}
-	if js.KindOf(err) == 0 { // else it is logged already
-		err = cmp.Or(failed.Err, err)
-		if refused, ok := errors.AsType[interface {
-			error
-			Reason() string
-		}](err); ok {
-			err = errors.New(refused.Reason())
-		}
-		g.log.Debug("responded with "+strconv.Itoa(status), zap.Error(err))
 	}
 	w.WriteHeader(status)
 }

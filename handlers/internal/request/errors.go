@@ -68,6 +68,25 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	}
 }
 
+// LogOfflineError logs the cause of an error response for the author of a module test, who may know more than a client.
+func LogOfflineError(log *zap.Logger, err error) {
+	if js.KindOf(err) != 0 {
+		return // the module's logger has it
+	}
+	status := StatusOf(err)
+	if se, ok := errors.AsType[*gateway.StatusError](err); ok {
+		err = se.Err
+	}
+	reason := Reason(err)
+	if detailed, ok := errors.AsType[interface {
+		error
+		Reason() string
+	}](err); ok {
+		reason = detailed.Reason()
+	}
+	log.Debug("responded with "+strconv.Itoa(status), zap.Error(errors.New(reason)))
+}
+
 // LogHandledError logs a 5xx error on a server with handle_errors routes, where Caddy logs it only at level DEBUG.
 func LogHandledError(log *zap.Logger, r *http.Request, state *State, err error) {
 	se, ok := errors.AsType[*gateway.StatusError](err)
