@@ -40,8 +40,8 @@ type App interface {
 	Site(ctx context.Context, modules []*resource.Module, namespace string, limits *Limits) (*gateway.Site, error)
 }
 
-// Gateway routes requests with the resources of the dgate app. The host's domain selects the namespace, and method
-// and path select a route in it. The route's policies and modules run, and the request is proxied to its service. The
+// Gateway routes requests with the resources of the dgate app. The host's domain selects the namespace, and host,
+// method, path and conditions select a route in it. The route's policies and modules run, and the request is proxied to its service. The
 // status is 404 if no route matches, 405 if only the method does not, and 403 for a host outside allowed_domains.
 // Over TLS it is 421 for a host whose certificate belongs to a deleted domain.
 //
@@ -72,6 +72,7 @@ type Gateway struct {
 	headers GlobalHeaders
 	logger  *zap.Logger
 	debug   bool
+	offline bool // no Caddy server logs its errors
 }
 
 // CaddyModule implements [caddy.Module].
@@ -97,7 +98,7 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 
 // NewGateway returns a handler for use outside a Caddy server.
 func NewGateway(app App, logger *zap.Logger) *Gateway {
-	return &Gateway{app: app, logger: logger, headers: app.GlobalHeaderList()}
+	return &Gateway{app: app, logger: logger, headers: app.GlobalHeaderList(), offline: true}
 }
 
 var (

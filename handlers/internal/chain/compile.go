@@ -23,7 +23,10 @@ type compiled struct {
 	// credentials, so they can be removed only after the last step.
 	identity, ambiguous []string
 
-	params gateway.ParamReader
+	params        gateway.ParamReader
+	readsCaptures bool // whether a step has a placeholder such as {re.1}
+
+	when *condition.Condition // of a route, in a chain without steps
 
 	parts []partKey
 	refs  atomic.Int64 // the set and the requests in flight
@@ -46,6 +49,11 @@ func newCompiled() *compiled {
 
 func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
+	if chain.When != "" {
+		c.when, c.err = s.loadCondition(c, "when", chain.When)
+		c.guarded = !readsOnlyURL(chain.When)
+		return c
+	}
 	steps := make([]step, len(chain.Steps))
 	for i, source := range chain.Steps {
 		var err error
@@ -54,6 +62,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 			return c
 		}
 		steps[i].index = i
+		c.readsCaptures = c.readsCaptures || capture.MatchString(source.When) || capture.Match(source.Options)
 	}
 	c.steps = arrange(chain, steps)
 	for i, st := range slices.Backward(c.steps) {
