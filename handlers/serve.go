@@ -35,6 +35,7 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		route.rollout.FallThrough(h.fallsThrough)
 		return next.ServeHTTP(w, r)
 	}
+	out.Responding = route.rollout.Responding()
 	route.state.State.Watched = h.app.Gateway().Tail.Watched()
 	var err error
 	defer func() { h.record(&route, r, out, err) }()

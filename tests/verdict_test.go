@@ -1,9 +1,10 @@
 package tests
 
 import (
+	"context"
 	"fmt"
 	"net/http"
-	"slices"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -39,7 +40,9 @@ func TestRehearsalOfState(t *testing.T) {
 			setCache(id, "seen", { ttl: 3600 });
 			await addDocument({ id, collection, data: { plan: "free", at: Date.now(), token: crypto.randomUUID() } }, { ifVersion: 0 });
 			ctx.waitUntil(addDocument({ id: "log" + id, collection, data: "signed up" }));
-			return Response.json({ user: { id: crypto.randomUUID(), role: "member" } });
+			return Response.json({ user: { id: crypto.randomUUID(), role: "member" } }, {
+				headers: { "Set-Cookie": "s=" + Math.random() + ctx.id + performance.now() + "; HttpOnly" },
+			});
 		};`
 	g := startGateway(t, withLimits("cpu 10s"))
 	g.put("collection", "users", fields{})
@@ -52,15 +55,14 @@ func TestRehearsalOfState(t *testing.T) {
 		{`3600`, `60`, "route r5, differs in dgate/storage writes"},
 		{`100, "1m"`, `50, "1m"`, "route r6, differs in dgate/limit calls"},
 		{`"member"`, `"admin"`, "route r7, differs in response body"},
+		{`; HttpOnly`, ``, "route r8, differs in response header Set-Cookie"},
+		{`id: crypto.randomUUID()`, `id: "undefined"`, "route r9, differs in response body"},
 	} {
 		name := fmt.Sprint("r", i)
 		g.route(name, "", code, fields{"stripPath": false})
 		r := g.rehearsed(operation{Kind: "module", Put: fields{"name": name, "payload": []byte(strings.Replace(code, tt.before, tt.after, 1))}}, name)
 		if got := outcomeOf(r); !strings.HasPrefix(got, tt.want) || len(r.Untested) > 0 {
 			t.Errorf("%s for %s: %s, untested %v; want %s", tt.after, tt.before, got, r.Untested, tt.want)
-		}
-		if ignored := "route r0: some values in document writes"; i == 0 && !slices.Contains(r.Ignored, ignored) {
-			t.Errorf("the report does not say %q: %v", ignored, r.Ignored)
 		}
 	}
 	g.put("collection", "others", fields{})
@@ -84,9 +86,16 @@ func TestRehearsalDoubts(t *testing.T) {
 	module := func(name, code string) operation {
 		return operation{Kind: "module", Put: fields{"name": name, "payload": []byte(code)}}
 	}
-	g.route("plain", "up", "", nil)
+	counter := func(prefix string) string {
+		return `let n = 0; export const requestHandler = () => new Response("` + prefix + `" + n++)`
+	}
+	limit := func(name string) fields {
+		return with("rate-limit", fields{"limit": 100_000, "window": "1h", "name": name})
+	}
+	stamp := with("caddy", `request_header X-Stamp "{http.request.uuid} {time.now.unix_ms}"`)
+	g.route("plain", "up", "", use(limit("plain"), stamp))
 	g.route("cached", "up", hook("a"), use(with("cache", fields{"ttl": "1h"})))
-	g.route("random", "", `export const requestHandler = () => new Response("a " + crypto.randomUUID())`, nil)
+	g.route("random", "", counter("a"), nil)
 	route := func(f fields) operation {
 		f["name"], f["paths"], f["methods"], f["stripPath"] = "plain", []string{"/plain", "/plain/*"}, []string{"*"}, true
 		return operation{Kind: "route", Put: f}
@@ -99,11 +108,12 @@ func TestRehearsalDoubts(t *testing.T) {
 	}{
 		{module("cached", hook("b")), "plain", "no decided request exercised the changes"},
 		{module("cached", hook("b")), "cached", "undecided: the live request did not reach the upstream"},
-		{module("random", `export const requestHandler = () => new Response("b " + crypto.randomUUID())`), "random", "undecided: the response body varies"},
-		{route(fields{"service": "up", "use": []any{with("cache", fields{"ttl": "1h"})}}), "plain", "undecided: the change alters the policy cache"},
+		{module("random", counter("b")), "random", "undecided: route random: identical requests differ in response body"},
+		{route(fields{"service": "up", "use": []any{limit("renamed"), stamp}}), "plain", "route plain, differs in the counter of a rate limit"},
+		{route(fields{"service": "up", "use": []any{limit("plain"), stamp, with("cache", fields{"ttl": "1h"})}}), "plain", "undecided: the change alters the policy cache"},
 		{route(fields{"modules": []string{"empty"}}), "plain", "route plain, upstream " + up.URL + " → (none)"},
 		{operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "requestTimeout": "1ms"}}, "plain", "route plain, differs in service requestTimeout"},
-		{route(fields{"service": "up", "tags": []string{"new"}}), "plain", candidate.Unchanged},
+		{route(fields{"service": "up", "tags": []string{"new"}, "use": []any{limit("plain"), stamp}}), "plain", candidate.Unchanged},
 	} {
 		if got := outcomeOf(g.rehearsed(tt.change, tt.route)); !strings.HasPrefix(got, tt.want) {
 			t.Errorf("%s %s, requests for %s: %s\nwant %s", tt.change.Kind, tt.change.Put["name"], tt.route, got, tt.want)
@@ -174,4 +184,45 @@ func TestCandidateCredentials(t *testing.T) {
 	if out := g.cli("secret", "delete", "spare"); !strings.Contains(out, "service up of the running canary needs it") {
 		t.Errorf("a secret of the canary was deleted: %s", out)
 	}
+}
+
+// A request that outlasts a rehearsal is undecided, and one that hangs keeps a canary from advancing.
+func TestOpenRequests(t *testing.T) {
+	t.Parallel()
+	arrived := make(chan struct{}, 1)
+	hanging := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		arrived <- struct{}{}
+		<-r.Context().Done()
+	}))
+	t.Cleanup(hanging.Close)
+	g := startGateway(t, "")
+	g.service("up", nil, hanging.URL)
+	g.route("r", "up", "", nil)
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	hang := func() {
+		go harness.Do(ctx, harness.Request{URL: g.Site + "/r"}) //nolint:errcheck // it ends with the test
+		<-arrived
+	}
+	change := operation{Kind: "service", Put: fields{"name": "up", "urls": []string{hanging.URL}, "tags": []string{"new"}}}
+
+	g.try("canary=100", change)
+	hang()
+	id := g.try("canary=100&step=1s&minRequests=0", change).ID
+	if r := g.awaitReport(id, func(r *candidate.Report) bool { return r.Waiting != "" }); r.Waiting != "waiting for the responses to 1 requests" {
+		t.Errorf("%+v", r)
+	}
+	g.cli("candidate", "abort")
+
+	g.eventually(func() error { // on a starved machine, the request may come too late
+		id := g.try("rehearse=2s", change).ID
+		hang()
+		r := g.awaitReport(id, func(r *candidate.Report) bool { return r.State == candidate.Over && len(r.Missing) == 0 })
+		if !strings.HasPrefix(outcomeOf(r), "undecided: the request was still open") || r.Verdict != candidate.Inconclusive {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
+	g.put("consumer", "later", fields{})
+	g.wantText("promote", g.cli("candidate", "promote"), "changed consumer default/later after the rehearsal began")
 }

@@ -142,7 +142,7 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Trial) {
 			return
 		}
 		last = t.Record
-		message := trialCounts{Candidate: id, Final: t.Record.Over(time.Now()) && t.Tally.Idle(), Counts: t.Tally.Counts()}
+		message := trialCounts{Candidate: id, Final: finished(t), Counts: t.Tally.Counts()}
 		if message.Final {
 			n.Gateway.EndRehearsal(id)
 		}
@@ -157,6 +157,22 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Trial) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// openGrace is how long after the end of a rehearsal its requests may take to finish.
+const openGrace = 2 * time.Second
+
+// finished ends the counting for a candidate that is over, and reports whether the counts are final.
+func finished(t *gateway.Trial) bool {
+	switch now := time.Now(); {
+	case !t.Record.Over(now):
+		return false
+	case t.Record.Mode == candidate.Canary:
+		t.Tally.Finish(true, "")
+	default:
+		t.Tally.Finish(now.Sub(t.Record.Ends) > openGrace, "the request was still open when the rehearsal ended, as a stream may be")
+	}
+	return t.Tally.Idle()
 }
 
 // tellAll tells all other nodes, and whether they have heard it.

@@ -30,7 +30,7 @@ func (n *Node) dryGateway(cache *storage.Cache) *gateway.Gateway {
 		return &url.URL{Scheme: "http", Host: name}, nobody{}, nil
 	}
 	deps := host.Deps{Fetch: client, Documents: data, Secrets: n.Data, Cache: cache.Replayed()}
-	return gateway.New(js.Options{Modules: host.Modules(deps), Globals: host.Globals(deps), Env: n.env}, gateway.Options{Logger: zap.NewNop()})
+	return gateway.New(js.Options{Modules: host.Modules(deps), Globals: host.Globals(deps), Env: n.env, Replays: true}, gateway.Options{Logger: zap.NewNop()})
 }
 
 // dryStore answers as if changes were made. It gets only those outside of a replay, which keeps its own.

@@ -3,6 +3,7 @@ package change
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
@@ -41,7 +42,11 @@ func (w *Writer) promote(ctx context.Context, db *state.DB, c *Candidate) ([]Cha
 	if err != nil {
 		return nil, Results{}, err
 	}
-	warnings = append(warnings, files...)
+	later, err := laterChanges(db, c.Record)
+	if err != nil {
+		return nil, Results{}, err
+	}
+	warnings = slices.Concat(warnings, files, later)
 	if err := CheckStrict(ctx, warnings); err != nil {
 		return nil, Results{}, err
 	}
@@ -51,6 +56,28 @@ func (w *Writer) promote(ctx context.Context, db *state.DB, c *Candidate) ([]Cha
 		err = changed(err)
 	}
 	return a.changes, results, err
+}
+
+// laterChanges warns that the verdict of a rehearsal is about resources that have been edited since it began.
+func laterChanges(db *state.DB, c *candidate.Record) (warnings []string, err error) {
+	if c.Mode != candidate.Rehearsal {
+		return nil, nil
+	}
+	err = db.View(func(r *state.Reader) error {
+		for t, err := range r.History(0) {
+			if err != nil || t.Time.Before(c.Began) {
+				return err
+			}
+			for _, rev := range t.Changes {
+				if c.Namespace == "" || rev.Key.Namespace == c.Namespace || rev.Key == (resource.Key{Kind: "namespace", Name: c.Namespace}) {
+					warnings = []string{fmt.Sprintf("transaction %d changed %s after the rehearsal began, so its verdict may no longer hold", t.Index, rev.Key)}
+					return nil
+				}
+			}
+		}
+		return nil
+	})
+	return warnings, err
 }
 
 // adopt takes over what the candidate would do.

@@ -98,6 +98,7 @@ func (w *Writer) load(ctx context.Context, node string, listed []Listed, mode Lo
 	loaded := Loaded{Recorded: a.db.UsedLevel() >= state.LevelRollouts}
 	var changes []Change
 	var records []state.Op
+	var revived []string
 	switch {
 	case loaded.Recorded:
 		l := &loader{attempt: a, mode: mode}
@@ -107,6 +108,7 @@ func (w *Writer) load(ctx context.Context, node string, listed []Listed, mode Lo
 		records = l.records
 		if mode != RecordOnly {
 			changes, loaded.Skipped = l.split()
+			revived = l.revived
 		}
 	case mode != RecordOnly:
 		for _, one := range listed {
@@ -119,7 +121,7 @@ func (w *Writer) load(ctx context.Context, node string, listed []Listed, mode Lo
 	err := w.attempts(ctx, changes, func(a *attempt) error {
 		a.beside = records
 		results, err := a.run(ctx)
-		loaded.Warnings = results.Warnings
+		loaded.Warnings = append(results.Warnings, revived...)
 		return err
 	})
 	return loaded, err

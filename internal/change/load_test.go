@@ -310,3 +310,12 @@ func TestReload(t *testing.T) {
 		t.Errorf("after a reload of an outdated file: %s", f.stored())
 	}
 }
+
+func TestRevivedCredentialWarns(t *testing.T) {
+	f := newFleet(t, state.LevelRollouts)
+	f.load("a", change.Edited, "k=1")
+	f.command("k")
+	if warnings := f.load("a", change.Edited, "k=2").Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "token k was deleted, and is created again") {
+		t.Errorf("warnings: %q", warnings)
+	}
+}

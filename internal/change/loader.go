@@ -32,6 +32,7 @@ type loader struct {
 	before, after map[string]uint64
 	items         []item
 	records       []state.Op
+	revived       []string // warnings about deleted credentials that are applied again
 }
 
 // item is the decision about one resource.
@@ -63,7 +64,10 @@ func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
 			return err
 		}
 		err := l.update(listingKey(one.Object.Key()), func(list *listing, name string) (err error) {
-			it.apply, err = l.decide(ctx, it, list, name)
+			deleted := it.version == 0 && list.latest().Digest != ""
+			if it.apply, err = l.decide(ctx, it, list, name); it.apply && deleted && resource.MustKind(one.Object.Key().Kind).Credential {
+				l.revived = append(l.revived, one.Object.Key().String()+" was deleted, and is created again because its entry in "+one.File+" has changed")
+			}
 			return err
 		})
 		if err != nil {

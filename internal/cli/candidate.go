@@ -120,8 +120,8 @@ func canaryLines(r *candidate.Report) string {
 			fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
 			fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
 		})
-	if r.Rejected.Canary > 0 {
-		text += fmt.Sprintf("responses with status 4xx, which are no failures: %d with the changes, %d without\n", r.Rejected.Canary, r.Rejected.Live)
+	if text += rejectedLine(r.Rejected); r.Unanswered.Canary > 0 {
+		text += fmt.Sprintf("requests still waiting for a response: %d with the changes, %d without\n", r.Unanswered.Canary, r.Unanswered.Live)
 	}
 	if r.Schedule == nil || r.State != candidate.Running {
 		return text
@@ -134,6 +134,13 @@ func canaryLines(r *candidate.Report) string {
 		return text + "next: " + next + "; " + oneLine(r.Waiting) + "\n"
 	}
 	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
+}
+
+func rejectedLine(n candidate.ByGroup) string {
+	if n.Canary == 0 {
+		return ""
+	}
+	return fmt.Sprintf("responses with status 4xx, which are no failures: %d with the changes, %d without\n", n.Canary, n.Live)
 }
 
 // shownUntested is how many untested resources a report names.
@@ -162,9 +169,6 @@ func rehearsalLines(r *candidate.Report) string {
 	}
 	if r.Skipped > 0 {
 		fmt.Fprintf(&text, "%d more were skipped because of load\n", r.Skipped)
-	}
-	for _, part := range r.Ignored {
-		fmt.Fprintf(&text, "not compared, because it varies between identical requests: %s\n", oneLine(part))
 	}
 	for _, c := range r.Untested[:min(len(r.Untested), shownUntested)] {
 		fmt.Fprintf(&text, "not exercised by any request: %s\n", nameOf(c.Kind, c.Key))

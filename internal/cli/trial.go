@@ -103,7 +103,7 @@ const (
 	// reportPause is how often a waiting command asks for the report.
 	reportPause = time.Second
 	// finalGrace is how long the last nodes have to tell what they have seen.
-	finalGrace = 5 * time.Second
+	finalGrace = 10 * time.Second
 	// maxOutage is how long a waiting command tolerates a server that does not respond, as during a restart.
 	maxOutage = time.Minute
 )
@@ -194,7 +194,7 @@ func (w *waiter) rehearsal() error {
 func (w *waiter) canary() error {
 	ctx, stop := signal.NotifyContext(w.cmd.Context(), os.Interrupt)
 	defer stop()
-	share, waiting := w.report.Share, false
+	share, waiting, rejected := w.report.Share, false, w.report.Rejected
 	err := w.until(ctx, func(r *candidate.Report) bool {
 		if r.State != candidate.Running {
 			return true
@@ -206,7 +206,7 @@ func (w *waiter) canary() error {
 			w.showProgress("")
 			fmt.Fprintln(w.notes(w.cmd), oneLine(r.Waiting))
 		}
-		share, waiting = r.Share, r.Waiting != ""
+		share, waiting, rejected = r.Share, r.Waiting != "", r.Rejected
 		return false
 	})
 	if ctx.Err() != nil {
@@ -214,6 +214,9 @@ func (w *waiter) canary() error {
 	}
 	if err != nil {
 		return err
+	}
+	if w.report.State == candidate.Promoted { // the history has no counts
+		fmt.Fprint(w.notes(w.cmd), rejectedLine(rejected))
 	}
 	if err := w.printReport(w.cmd, w.report); err != nil || w.report.State == candidate.Promoted {
 		return err

@@ -91,7 +91,19 @@ func (g *Gateway) MatchTried(t *Trial, ns string, r *http.Request) (Match, error
 
 // SameMatch reports whether two tables treat a request alike, as far as matching decides that.
 func SameMatch(a Match, aErr error, b Match, bErr error) bool {
-	return a.Plan == b.Plan && sameRejection(aErr, bErr) && sameRejection(a.refusal, b.refusal)
+	return a.Plan == b.Plan && sameRejection(aErr, bErr) && sameRejection(a.refusal, b.refusal) &&
+		(aErr == nil || a.ErrorFormat() == b.ErrorFormat())
+}
+
+// ErrorFormat is equal for matches whose errors become the same responses.
+func (m Match) ErrorFormat() string {
+	switch cors, ok := m.JSONErrors(); {
+	case !ok:
+		return ""
+	case cors != nil:
+		return resource.ErrorsJSON + string(cors.Key[:])
+	}
+	return resource.ErrorsJSON
 }
 
 func sameRejection(a, b error) bool {

@@ -27,6 +27,9 @@ type State struct {
 	kept   *bags
 }
 
+// SetID sets what scripts get as the id of the request, instead of a random one.
+func (s *State) SetID(id string) { s.id = id }
+
 // Step notes how long something took, if anybody watches.
 func (s *State) Step(began time.Time, kind, name string) {
 	if s != nil && s.Watched {

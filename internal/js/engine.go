@@ -60,6 +60,8 @@ type Options struct {
 	// failed, once. hook is empty for what is not a call of one. It must not
 	// block. Default: nobody is.
 	Failed func(hook string, kind Kind)
+	// Replays is set for the engine of a rehearsal: see [VM.Now] and [VM.Random].
+	Replays bool
 }
 
 // Engine compiles modules and runs them. There is one per process. An Engine
@@ -71,6 +73,7 @@ type Engine struct {
 	globals map[string]*Export
 	env     func(context.Context) map[string]string
 	failed  func(hook string, kind Kind)
+	replays bool
 
 	compilerOptions compiler.Options
 
@@ -114,6 +117,7 @@ func NewEngine(o Options) *Engine {
 		globals: make(map[string]*Export, len(o.Globals)+len(builtinGlobals)),
 		env:     o.Env,
 		failed:  o.Failed,
+		replays: o.Replays,
 		turns:   semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
 		cache:   otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}

@@ -9,8 +9,6 @@ import (
 	"github.com/dop251/goja"
 	"github.com/dop251/goja/parser"
 	"go.uber.org/zap"
-
-	"github.com/dgate-io/caddy-dgate/internal/clock"
 )
 
 // loadCPU is how long the top level of a program may compute, even if its hooks may
@@ -70,7 +68,7 @@ func (vm *VM) load(ctx context.Context) error {
 func (vm *VM) prepare() error {
 	rt := vm.rt
 	rt.SetMaxCallStackSize(vm.limits.Stack)
-	rt.SetTimeSource(clock.Now)
+	vm.setSources()
 	rt.SetParserOptions(vm.refuseParsing())
 	rt.SetPromiseRejectionTracker(vm.rejection)
 	rt.SetAsyncContextTracker((*asyncTracker)(vm))

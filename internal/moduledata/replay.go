@@ -63,7 +63,7 @@ func (d *Data) simulate(ctx context.Context, run *rehearsal.Run, changes []chang
 			if docs[i], err = decode[*resource.Document](*after[i]); err != nil {
 				return nil, err
 			}
-			effect["data"], effect["expiry"] = json.RawMessage(bytes.Clone(docs[i].Data)), rehearsal.Expiry(docs[i].Expires())
+			effect["data"], effect["expiry"] = json.RawMessage(bytes.Clone(docs[i].Data)), docs[i].Expires()
 		}
 		run.Did(rehearsal.Effect{Kind: "document writes", Target: c.Key.Name, Value: effect})
 	}

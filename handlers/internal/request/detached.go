@@ -11,7 +11,12 @@ import (
 
 // Prepare gives a request that no client sent its own placeholders and state, and a copy of vars.
 func Prepare(r *http.Request, w http.ResponseWriter, server *caddyhttp.Server, vars map[string]any) *http.Request {
-	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, server)
+	return PrepareWith(caddy.NewReplacer(), r, w, server, vars)
+}
+
+// PrepareWith is [Prepare] with a given replacer.
+func PrepareWith(repl *caddy.Replacer, r *http.Request, w http.ResponseWriter, server *caddyhttp.Server, vars map[string]any) *http.Request {
+	r = caddyhttp.PrepareRequest(r, repl, w, server)
 	maps.Copy(r.Context().Value(caddyhttp.VarsCtxKey).(map[string]any), vars)
 	caddyhttp.SetVar(r.Context(), stateKey, nil)
 	return r

@@ -3,6 +3,7 @@ package request
 import (
 	"io"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
@@ -14,12 +15,16 @@ type Writer struct {
 	Request  *http.Request
 	Status   int  // 0 until the final header is written
 	Complete bool // whether the handler returned normally
+	// Responding is set with the final header, unless it is nil.
+	Responding *atomic.Bool
 }
 
 // WriteHeader implements [http.ResponseWriter].
 func (w *Writer) WriteHeader(status int) {
 	if w.Status == 0 && (status >= 200 || status == http.StatusSwitchingProtocols) {
-		w.Status = status
+		if w.Status = status; w.Responding != nil {
+			w.Responding.Store(true)
+		}
 		w.Headers.add(w.Header(), w.Request)
 	}
 	w.ResponseWriter.WriteHeader(status)
@@ -66,7 +71,7 @@ func (w *Writer) FinalStatus(err error) int {
 // Truncated reports whether the response broke off after its header.
 // A client that leaves a stream, which has no length, ends it in the normal way.
 func (w *Writer) Truncated() bool {
-	if w.Complete || w.Status == 0 {
+	if w.Complete || w.Status == 0 || w.Status >= http.StatusBadRequest {
 		return false
 	}
 	return w.Header().Get("Content-Length") != "" || w.Request.Context().Err() == nil

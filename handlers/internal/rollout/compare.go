@@ -40,16 +40,19 @@ func newRehearsalState(live *chain.Set) *rehearsalState {
 
 // compare replays the request against both tables and adds the result to the tally.
 func (c *comparison) compare() {
-	samples, next := c.replayAll()
-	live := samples[0]
+	liveRun := rehearsal.NewRun(c.state.live, c.recording.start)
+	live := c.replayLive(liveRun)
+	next := c.run(c.recording, c.next, rehearsal.NewRun(c.state.next, c.recording.start), live)
 	if live.undecided != "" && next.undecided == "" && next.upstream == "" && next.status != c.status {
-		live = &outcome{Names: live.Names, status: c.status} // the candidate rejects a request that was served
-		samples = []*outcome{live}
+		live, liveRun = &outcome{Names: live.Names, status: c.status}, nil // the candidate rejects a request that was served
 	}
-	d, m := difference(samples, next)
-	undecided := cmp.Or(next.undecided, live.undecided)
-	if undecided == "" && !differs(d) {
-		undecided = c.doubt(live, next, m)
+	d, undecided := difference(live, next, nil), cmp.Or(next.undecided, live.undecided)
+	switch {
+	case undecided != "":
+	case !differs(d):
+		undecided = c.doubt(live, next)
+	case liveRun != nil:
+		d, undecided = confirm(live, c.replayLive(liveRun.Again()), next)
 	}
 	tally := c.candidate.Tally
 	if undecided != "" {
@@ -57,43 +60,28 @@ func (c *comparison) compare() {
 		return
 	}
 	tally.Exercised(c.exercised(live, next))
-	if differs(d) {
-		detail := next.reason
-		if next.hookErr != nil {
-			detail = next.hookErr.Error()
-		}
-		tally.Differs(d, c.recording.example(detail))
+	if !differs(d) {
+		tally.Same()
 		return
 	}
-	for _, part := range m.ignored {
-		tally.Ignored("route " + live.Route + ": " + part)
+	detail := next.reason
+	if next.hookErr != nil {
+		detail = next.hookErr.Error()
 	}
-	tally.Same()
+	tally.Differs(d, c.recording.example(detail))
 }
 
-// replayAll returns one or more samples of the live table, and the candidate's outcome. A difference may be a random
-// value or a time, so it takes another sample; the last replay is always a sample, which covers a clock that ticks.
-func (c *comparison) replayAll() (samples []*outcome, next *outcome) {
-	liveRun, nextRun := rehearsal.NewRun(c.state.live, c.recording.start), rehearsal.NewRun(c.state.next, c.recording.start)
-	samples = []*outcome{c.replayLive(liveRun)}
-	live := samples[0]
-	next = c.run(c.recording, c.next, nextRun, samples)
-	for round := range 2 {
-		if d, _ := difference(samples, next); !differs(d) || live.undecided != "" || next.undecided != "" {
-			break
-		}
-		again := c.replayLive(liveRun.Again())
-		if again.status != live.status || again.upstream != live.upstream {
-			next.undecided = "identical requests get different responses"
-			break
-		}
-		samples = append(samples, again)
-		if round > 0 || !next.diverged || len(again.sent.compare([]parts{live.sent}).differing) == 0 {
-			break
-		}
-		next = c.run(c.recording, c.next, nextRun.Again(), samples) // it may have stopped at a part that varies
+// confirm returns the difference that remains without the parts in which two replays of the live table differ, as they
+// do for a counter in a module's variable. If none remains, it says why the request is undecided.
+func confirm(live, again, next *outcome) (d candidate.Difference, undecided string) {
+	if again.status != live.status || again.upstream != live.upstream {
+		return d, "identical requests get different responses"
 	}
-	return samples, next
+	varying := live.compared(true).differing(again.compared(true))
+	if d = difference(live, next, varying); !differs(d) {
+		undecided = "route " + live.Route + ": identical requests differ in " + strings.Join(varying, ", ")
+	}
+	return d, undecided
 }
 
 // replayLive replays the request against the live table. If no upstream response was recorded, as after a cache hit,
@@ -119,9 +107,8 @@ func (c *comparison) exercised(live, next *outcome) []int {
 	return view.Used()
 }
 
-// difference describes how the candidate would handle a request differently.
-func difference(samples []*outcome, next *outcome) (d candidate.Difference, m mismatch) {
-	live := samples[0]
+// difference describes how the candidate would handle a request differently, apart from the varying parts.
+func difference(live, next *outcome, varying []string) (d candidate.Difference) {
 	d = candidate.Difference{Namespace: cmp.Or(live.Namespace, next.Namespace), Route: live.Route, NewRoute: next.Route}
 	if !next.stopped {
 		d.Status, d.NewStatus = live.status, next.status
@@ -141,14 +128,10 @@ func difference(samples []*outcome, next *outcome) (d candidate.Difference, m mi
 		d.Upstream, d.Policy = live.upstream, next.policy
 	default:
 		complete := live.stopped == next.stopped
-		all := make([]parts, len(samples))
-		for i, s := range samples {
-			all[i] = s.compared(complete)
-		}
-		m = next.compared(complete).compare(all)
-		d.Parts = strings.Join(m.differing, ", ")
+		names := live.compared(complete).differing(next.compared(complete))
+		d.Parts = strings.Join(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(varying, name) }), ", ")
 	}
-	return d, m
+	return d
 }
 
 func differs(d candidate.Difference) bool {

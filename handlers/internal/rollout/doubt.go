@@ -14,19 +14,17 @@ import (
 const cachePolicy = "cache"
 
 // doubt says why two replays that agree do not show that the request would be handled as before, or returns "".
-func (c *comparison) doubt(live, next *outcome, m mismatch) string {
+func (c *comparison) doubt(live, next *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
 	cached := len(steps(c.live.Match, isCache)) > 0
 	switch {
-	case m.opaque != "":
-		return "the " + m.opaque + " varies between identical requests, and is not JSON of up to 256 KiB"
 	case live.stopped != next.stopped:
 		return "the upstream's response is not known"
 	case !c.reproduced(live.status, cached):
 		return "the replay did not reproduce the live status"
-	case !sameCaching(c.live.Match, c.next.Match) && (next.upstream != "" || len(next.steps) > 0 || next.policy == "" || cached):
+	case !sameCaching(c.live.Match, c.next.Match) && (cached || next.policy == "" || len(next.steps) > 0): // unless a policy rejects it anyway
 		return "the change alters the policy cache, which a rehearsal does not run"
-	case next.stopped && !c.sameResponsePath(next):
+	case next.stopped && !c.limited && !c.sameResponsePath(next):
 		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
 	}
 	return ""

@@ -3,6 +3,7 @@ package rollout
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"maps"
@@ -39,7 +40,7 @@ func newRecording(r *http.Request, state *request.State, index uint64) *recordin
 	original.Header = r.Header.Clone()
 	original.URL = new(url.URL)
 	*original.URL = *r.URL
-	rec := &recording{start: &rehearsal.Start{Index: index, Time: time.Now()}, request: &original, requestBody: request.RecordBody(&r.Body, maxRecordedBody)}
+	rec := &recording{start: &rehearsal.Start{Index: index, Time: time.Now(), Seed: rand.Text()}, request: &original, requestBody: request.RecordBody(&r.Body, maxRecordedBody)}
 	if vars, ok := r.Context().Value(caddyhttp.VarsCtxKey).(map[string]any); ok {
 		rec.vars = maps.Clone(vars)
 	}
@@ -70,7 +71,9 @@ func (rec *recording) replayRequest(ctx context.Context, run *rehearsal.Run, w h
 		out.Body = &replayBody{Reader: bytes.NewReader(data), complete: complete, run: run}
 	}
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	return request.Prepare(out, w, server, rec.vars)
+	out = request.PrepareWith(replayReplacer(rec.start), out, w, server, rec.vars)
+	request.StateOf(out).State.SetID(rec.start.Seed)
+	return out
 }
 
 // replayResponse returns a copy of the upstream's response, or its error. Both are nil if no upstream was called.

@@ -34,7 +34,6 @@ type outcome struct {
 	sent     parts        // the upstream request
 	form     responseForm // the form of response that it asks for
 	stopped  bool         // the recording has no response for this upstream request
-	diverged bool         // that is because it differs from the live one
 	response parts        // so far, if the replay was stopped
 	effects  parts        // what modules have written
 
@@ -71,26 +70,25 @@ type replayer struct {
 	candidate *gateway.Trial
 }
 
-// run serves a recorded request with a match of the live table if samples is nil, and else of the candidate's. The
-// candidate gets the recorded response only if its upstream request agrees with the samples.
-func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run, samples []*outcome) *outcome {
-	result, to := new(outcome), &responseRecorder{header: http.Header{}}
+// run serves a recorded request with a match of the live table if baseline is nil, and else of the candidate's. The
+// candidate gets the recorded response only if its upstream request equals that of baseline.
+func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
+	result, to := new(outcome), newResponseRecorder(http.Header{})
 	if matched.Err != nil {
 		result.status, result.reason = request.StatusOf(matched.Err), request.Reason(matched.Err)
-		_ = request.HandlerError(to, matched.Err, false) // for its headers
-		result.response = to.parts()
+		result.response = responseParts(to, matched.Match, matched.Err)
 		return result
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
-	if samples != nil {
+	if baseline != nil {
 		result.view = rp.candidate.Overlay.View(change.InReplay)
 	}
 	r := rec.replayRequest(result.view.With(ctx), run, to)
 	state := request.StateOf(r)
 	m := rp.rehearser.Match(rp.candidate, matched.Match)
 	ip := request.ClientIP(r)
-	upstream := &replayProxy{outcome: result, recording: rec, run: run, samples: samples}
+	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		return rp.rehearser.Serve(w, r, m, ip, &request.StateOf(r).Trace, upstream)
 	})
@@ -115,9 +113,18 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	if err != nil && result.reason == "" {
 		result.reason = request.Reason(err)
 	}
-	_ = request.HandlerError(to, err, false) // for its headers
-	result.response = to.parts()
+	result.response = responseParts(to, matched.Match, err)
 	return result
+}
+
+// responseParts splits a response, or the one that an error becomes.
+func responseParts(to *responseRecorder, m gateway.Match, err error) parts {
+	request.SetErrorHeaders(to.Header(), err, false)
+	p := to.parts()
+	if err != nil {
+		p["the format of errors"] = m.ErrorFormat()
+	}
+	return p
 }
 
 // effects waits for the background tasks of a replay, and returns what it has written.
@@ -154,7 +161,7 @@ type replayProxy struct {
 	outcome   *outcome
 	recording *recording
 	run       *rehearsal.Run
-	samples   []*outcome // of the live table; nil in its own replay
+	baseline  *outcome // of the live table; nil in its own replay
 }
 
 // Forward implements [gateway.Forwarder].
@@ -175,18 +182,18 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 		p.outcome.sent["service "+name] = value
 	}
 	stop := func() error {
-		p.outcome.stopped, p.outcome.response = true, (&responseRecorder{header: w.Header()}).parts()
+		p.outcome.stopped, p.outcome.response = true, newResponseRecorder(w.Header()).parts()
 		_, err := x.Result(out, nil, errStopped, false)
 		return err
 	}
-	if p.outcome.diverged = p.diverges(); p.outcome.diverged {
+	if p.baseline != nil && (p.baseline.upstream != p.outcome.upstream || !maps.Equal(p.baseline.sent, p.outcome.sent)) {
 		return stop()
 	}
 	res, failure := p.recording.replayResponse(p.run, out) //nolint:bodyclose // the body is in memory
 	if res == nil && failure == nil {
 		return stop()
 	}
-	if p.samples != nil && res != nil && !p.samples[0].form.satisfies(res, p.outcome.form) {
+	if p.baseline != nil && res != nil && !p.baseline.form.satisfies(res, p.outcome.form) {
 		p.run.Undecided("a changed module reads responses, and this one has no body, is partial, or has an unsupported encoding")
 		return stop()
 	}
@@ -197,18 +204,6 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 		res.Body = http.NoBody // no hook replaced it, so it is the same in both runs
 	}
 	return proxy.WriteResponse(w, res)
-}
-
-// diverges reports whether the upstream request differs from that of the live table.
-func (p *replayProxy) diverges() bool {
-	if p.samples == nil {
-		return false
-	}
-	sent := make([]parts, len(p.samples))
-	for i, s := range p.samples {
-		sent[i] = s.sent
-	}
-	return p.samples[0].upstream != p.outcome.upstream || len(p.outcome.sent.compare(sent).differing) > 0
 }
 
 var _ gateway.Forwarder = (*replayProxy)(nil)

@@ -4,7 +4,7 @@ package rollout
 
 import (
 	"net/http"
-	"time"
+	"sync/atomic"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
@@ -36,7 +36,7 @@ type Request struct {
 	// set because the tables have different plans for it.
 	view      *change.View
 	rerouted  bool
-	inCanary  bool       // whether the canary serves it
+	open      candidate.Open
 	upgrade   bool       // whether it cannot be replayed
 	recording *recording // nil outside a rehearsal, and if the queue was full
 }
@@ -58,7 +58,7 @@ func Begin(env Env, cand *gateway.Trial, namespace string, r *http.Request, stat
 	ctx, served, mode := r.Context(), live, change.Baseline
 	switch {
 	case cand.Record.Takes(request.ClientIP(r)):
-		req.inCanary, state.InCanary = true, true
+		req.open.InCanary, state.InCanary = true, true
 		state.SetField("canary", cand.Record.ID)
 		ctx, served, mode = cand.On(ctx), next, change.InCanary
 	case cand.Record.Mode == candidate.Canary:
@@ -74,7 +74,19 @@ func Begin(env Env, cand *gateway.Trial, namespace string, r *http.Request, stat
 		req.countUpgrade()
 		return live, nil
 	}
+	req.open.Affected = req.affected
+	cand.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
 	return served, req
+}
+
+func (req *Request) affected() bool { return req.rerouted || len(req.view.Used()) > 0 }
+
+// Responding returns the flag to set when the response header is written, or nil.
+func (req *Request) Responding() *atomic.Bool {
+	if req == nil {
+		return nil
+	}
+	return &req.open.Responding
 }
 
 func (req *Request) countUpgrade() {
@@ -84,10 +96,11 @@ func (req *Request) countUpgrade() {
 
 // FallThrough ends a request that the next handler serves. fallsThrough reports whether that is done for a match error.
 func (req *Request) FallThrough(fallsThrough func(error) bool) {
-	if req == nil {
+	if req == nil || !req.candidate.Tally.Close(&req.open) {
 		return
 	}
 	tally := req.candidate.Tally
+	defer tally.End()
 	switch {
 	case fallsThrough(req.next.Err) && fallsThrough(req.live.Err):
 		tally.Untouched()
@@ -111,28 +124,32 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 // End counts the result for a canary, or queues the replay for a rehearsal. truncated is as
 // [request.Writer.Truncated] says.
 func (req *Request) End(status int, truncated bool, state *request.State) {
-	switch tally := req.candidate.Tally; {
-	case !req.rerouted && len(req.view.Used()) == 0:
+	tally := req.candidate.Tally
+	if !tally.Close(&req.open) {
+		return
+	}
+	switch {
+	case !req.affected():
 		tally.Untouched()
 	case req.candidate.Record.Mode == candidate.Canary:
 		tally.Touched()
-		tally.Served(req.inCanary, status, status >= http.StatusInternalServerError || status == gateway.StatusClientClosed || truncated || state.State.Failure != nil)
+		tally.Served(req.open.InCanary, status, status >= http.StatusInternalServerError || status == gateway.StatusClientClosed || truncated || state.State.Failure != nil)
 	case req.upgrade:
 		req.countUpgrade()
+	case req.rehearse(status, state.Limited):
+		return // the replay ends it
 	default:
-		req.rehearse(status, state.Limited)
+		tally.Skipped()
 	}
+	tally.End()
 }
 
-// rehearse queues the replay. A request that finishes after the rehearsal is not part of it.
-func (req *Request) rehearse(status int, limited bool) {
+// rehearse queues the replay, and reports whether it has.
+func (req *Request) rehearse(status int, limited bool) bool {
 	tally, id := req.candidate.Tally, req.candidate.Record.ID
-	tally.Begin()
-	if current := req.env.Gateway.Table().Trial(id); current == nil || current.Record.Over(time.Now()) {
-		tally.End()
-		return
+	if tally.Touched(); req.recording == nil || req.env.Gateway.Table().Trial(id) == nil {
+		return false
 	}
-	tally.Touched()
 	rehearser := req.env.Gateway.Rehearser(id)
 	state := req.env.Queue.stateOf(id, req.env.Chains, rehearser)
 	c := &comparison{
@@ -140,11 +157,8 @@ func (req *Request) rehearse(status int, limited bool) {
 		recording: req.recording, live: req.live, next: req.next, table: req.env.Table,
 		status: status, limited: limited, state: state,
 	}
-	if req.recording == nil || !req.env.Queue.add(func() {
+	return req.env.Queue.add(func() {
 		defer tally.End()
 		c.compare()
-	}) {
-		tally.Skipped()
-		tally.End()
-	}
+	})
 }

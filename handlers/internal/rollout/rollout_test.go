@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
@@ -32,8 +33,10 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 		t.Error("the state outlives the rehearsal")
 	}
 	late := &Request{env: env, candidate: &gateway.Trial{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()}}
-	late.rehearse(http.StatusOK, false)
-	if c := late.candidate.Tally.Counts(); c.Requests != 0 || !late.candidate.Tally.Idle() || len(queue.states) > 0 {
+	late.rerouted, late.recording = true, new(recording)
+	late.candidate.Tally.Open(&late.open)
+	late.End(http.StatusOK, false, new(request.State))
+	if c := late.candidate.Tally.Counts(); c.Skipped != 1 || !late.candidate.Tally.Idle() || len(queue.states) > 0 {
 		t.Errorf("a late request restarted the rehearsal: %+v", c)
 	}
 }

@@ -43,7 +43,9 @@ func TestTooManyErrors(t *testing.T) {
 		{Served{100, 0}, Served{20, 5}, true},
 		{Served{100, 50}, Served{20, 10}, false}, // the others fail as well
 		{Served{1000, 10}, Served{1000, 20}, false},
-		{Served{1000, 10}, Served{1000, 21}, true},
+		{Served{1000, 10}, Served{1000, 34}, true},
+		{Served{1000, 0}, Served{1000, 11}, true},
+		{Served{210, 27}, Served{36, 5}, false}, // by chance
 		{Served{}, Served{20, 20}, true},
 	} {
 		if got := r.TooManyErrors(Counts{Live: tt.live, Canary: tt.canary}); (got != "") != tt.want {
@@ -163,6 +165,9 @@ func TestHold(t *testing.T) {
 		rec := &Record{Mode: Canary, Share: tt.share, MaxErrors: 0.01, Schedule: &Schedule{Shares: []float64{0.05, 1}, MinRequests: Enough}}
 		if why := rec.hold(Counts{Canary: tt.canary}); (why != "") != tt.holds {
 			t.Errorf("at %v with %+v: %q", tt.share, tt.canary, why)
+		}
+		if why := rec.hold(Counts{Canary: tt.canary, Unanswered: ByGroup{Canary: 3}}); why == "" {
+			t.Errorf("at %v with %+v, it advances although requests hang", tt.share, tt.canary)
 		}
 	}
 }

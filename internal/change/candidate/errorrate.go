@@ -14,11 +14,14 @@ const (
 )
 
 // TooManyErrors says that a canary fails more often than it may, or "".
-func (r *Record) TooManyErrors(c Counts) string { return r.exceeds(c.Canary, c.Live, 0) }
+func (r *Record) TooManyErrors(c Counts) string { return r.exceeds(c.Canary, c.Live, 3) }
 
-// exceeds compares the error rates with an additional margin.
-func (r *Record) exceeds(canary, live Served, margin float64) string {
-	if r.Mode != Canary || canary.Requests < Enough || canary.Failures < enoughFailures || canary.Rate() <= live.Rate()+r.MaxErrors+margin {
+// exceeds compares the error rates. Where the baseline has failures, chance alone separates the two, so the margin
+// grows by some standard errors.
+func (r *Record) exceeds(canary, live Served, standardErrors float64) string {
+	variance := live.Rate() * (1 - live.Rate()) * (1/float64(max(canary.Requests, 1)) + 1/float64(max(live.Requests, 1)))
+	limit := live.Rate() + r.MaxErrors + standardErrors*math.Sqrt(variance)
+	if r.Mode != Canary || canary.Requests < Enough || canary.Failures < enoughFailures || canary.Rate() <= limit {
 		return ""
 	}
 	reason := fmt.Sprintf("%d of %d requests have failed with the changes", canary.Failures, canary.Requests)
@@ -33,6 +36,12 @@ func (r *Record) exceeds(canary, live Served, margin float64) string {
 func (r *Record) hold(c Counts) string {
 	if c.Canary.Rate() > c.Live.Rate()+r.MaxErrors {
 		return fmt.Sprintf("waiting for more requests, because %d of %d have failed", c.Canary.Failures, c.Canary.Requests)
+	}
+	pessimistic := func(s Served, unanswered uint64) float64 {
+		return Served{s.Requests + unanswered, s.Failures + unanswered}.Rate()
+	}
+	if pessimistic(c.Canary, c.Unanswered.Canary) > pessimistic(c.Live, c.Unanswered.Live)+r.MaxErrors {
+		return fmt.Sprintf("waiting for the responses to %d requests", c.Unanswered.Canary)
 	}
 	if _, more := r.Schedule.After(r.Share); !more && c.Canary.Requests < r.Schedule.MinRequests {
 		return fmt.Sprintf("waiting for requests that exercise the changes: %d of %d so far", c.Canary.Requests, r.Schedule.MinRequests)
@@ -51,8 +60,8 @@ type sample struct {
 	live, canary Served
 }
 
-// TooManyErrors adds the current totals, and is [Record.TooManyErrors] for the last minute. Because it is asked again
-// and again, the excess must also be four standard errors or more.
+// TooManyErrors adds the current totals, and is [Record.TooManyErrors] for the last minute. Because it judges new
+// requests again and again, its margin for chance is wider.
 func (w *Window) TooManyErrors(r *Record, c Counts, now time.Time) string {
 	if n := len(w.samples); n > 0 && !(c.Live.includes(w.samples[n-1].live) && c.Canary.includes(w.samples[n-1].canary)) {
 		w.samples = nil // a node has restarted
@@ -65,13 +74,7 @@ func (w *Window) TooManyErrors(r *Record, c Counts, now time.Time) string {
 	if live.Requests < Enough {
 		live = c.Live // as at a share of 100%
 	}
-	pooled := live
-	pooled.add(canary)
-	variance := pooled.Rate() * (1 - pooled.Rate()) * (1/float64(max(canary.Requests, 1)) + 1/float64(max(live.Requests, 1)))
-	if live.Requests == 0 {
-		variance = 0
-	}
-	if reason := r.exceeds(canary, live, 4*math.Sqrt(variance)); reason != "" {
+	if reason := r.exceeds(canary, live, 4); reason != "" {
 		return "in the last minute, " + reason
 	}
 	return ""

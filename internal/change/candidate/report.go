@@ -99,6 +99,9 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 		}
 	}
 	r.Exercised = nil
+	if r.Mode == Rehearsal {
+		r.Unanswered = ByGroup{}
+	}
 	if r.Mode == Canary {
 		if r.Stopped != "" && r.State == Running {
 			r.State, r.Reason = Aborted, r.Stopped

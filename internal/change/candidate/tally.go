@@ -42,22 +42,24 @@ type Counts struct {
 	Live   Served `json:"live"`
 	Canary Served `json:"canary"`
 	// Rejected are the responses of both with a status of 4xx, which are no failures.
-	Rejected Rejected `json:"rejected,omitzero"`
+	Rejected ByGroup `json:"rejected,omitzero"`
+	// Unanswered are the requests of both that are waiting for their response.
+	Unanswered ByGroup `json:"unanswered,omitzero"`
 	// Stopped is why a node has stopped a canary on its own.
 	Stopped string `json:"stopped,omitempty"`
-	// Ignored are the parts that a rehearsal did not compare, because they vary between identical requests.
-	Ignored []string `json:"ignored,omitempty"`
 	// Exercised are the positions in [Record.Changes] of the changes that decided requests have used.
 	Exercised []int `json:"exercised,omitempty"`
 	// Restarted is set if a node has started after the candidate.
 	Restarted bool `json:"restarted,omitempty"`
 }
 
-// Rejected counts responses with a status of 4xx.
-type Rejected struct {
+// ByGroup counts for the table in use and for a canary.
+type ByGroup struct {
 	Live   uint64 `json:"live"`
 	Canary uint64 `json:"canary"`
 }
+
+func (g *ByGroup) add(o ByGroup) { g.Live += o.Live; g.Canary += o.Canary }
 
 // Tally counts on one node. Its methods may be called from any goroutine.
 type Tally struct {
@@ -67,28 +69,22 @@ type Tally struct {
 	stopped                               atomic.Pointer[string]
 	restarted                             atomic.Bool
 
+	openMu   sync.Mutex // taken before mu
+	open     map[*Open]bool
+	finished bool
+
 	mu        sync.Mutex
 	decided   uint64
 	changed   uint64
 	undecided map[string]uint64
 	findings  map[Difference]*Finding
-	ignored   map[string]bool
 	exercised map[int]bool
 }
 
 // NewTally makes one.
 func NewTally() *Tally {
-	return &Tally{undecided: map[string]uint64{}, findings: map[Difference]*Finding{}, ignored: map[string]bool{}, exercised: map[int]bool{}}
+	return &Tally{undecided: map[string]uint64{}, findings: map[Difference]*Finding{}, open: map[*Open]bool{}, exercised: map[int]bool{}}
 }
-
-// Begin notes a request that is being decided, and End that it is no more.
-func (t *Tally) Begin() { t.pending.Add(1) }
-
-// End follows [Tally.Begin].
-func (t *Tally) End() { t.pending.Add(-1) }
-
-// Idle tells that nothing is being decided.
-func (t *Tally) Idle() bool { return t.pending.Load() == 0 }
 
 // Untouched counts a request that both tables serve with the same.
 func (t *Tally) Untouched() { t.requests.Add(1); t.untouched.Add(1) }
@@ -128,15 +124,6 @@ func (t *Tally) Exercised(positions []int) {
 	defer t.mu.Unlock()
 	for _, i := range positions {
 		t.exercised[i] = true
-	}
-}
-
-// Ignored notes a part of a request or response that was not compared.
-func (t *Tally) Ignored(part string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.ignored) < maxFindings {
-		t.ignored[shortened(part)] = true
 	}
 }
 
@@ -186,18 +173,18 @@ func shortened(text string) string {
 
 // Counts is what there is so far.
 func (t *Tally) Counts() Counts {
-	c := Counts{Requests: t.requests.Load(), Touched: t.touched.Load(), Skipped: t.skipped.Load()}
+	c := Counts{Requests: t.requests.Load(), Touched: t.touched.Load(), Skipped: t.skipped.Load(), Unanswered: t.unanswered()}
 	for i, s := range [...]*Served{&c.Live, &c.Canary} {
 		s.Failures = t.served[i].failures.Load()
 		s.Requests = t.served[i].requests.Load()
 	}
-	c.Rejected, c.Restarted = Rejected{t.served[0].rejected.Load(), t.served[1].rejected.Load()}, t.restarted.Load()
+	c.Rejected, c.Restarted = ByGroup{t.served[0].rejected.Load(), t.served[1].rejected.Load()}, t.restarted.Load()
 	if reason := t.stopped.Load(); reason != nil {
 		c.Stopped = *reason
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.Ignored, c.Exercised = slices.Collect(maps.Keys(t.ignored)), slices.Collect(maps.Keys(t.exercised))
+	c.Exercised = slices.Collect(maps.Keys(t.exercised))
 	c.Decided, c.Changed, c.Undecided = t.decided+t.untouched.Load(), t.changed, maps.Clone(t.undecided)
 	for _, f := range t.findings {
 		one := *f
@@ -219,10 +206,10 @@ func Sum(all ...Counts) Counts {
 		sum.Skipped += c.Skipped
 		sum.Live.add(c.Live)
 		sum.Canary.add(c.Canary)
-		sum.Rejected.Live += c.Rejected.Live
-		sum.Rejected.Canary += c.Rejected.Canary
+		sum.Rejected.add(c.Rejected)
+		sum.Unanswered.add(c.Unanswered)
 		sum.Stopped, sum.Restarted = cmp.Or(sum.Stopped, c.Stopped), sum.Restarted || c.Restarted
-		sum.Ignored, sum.Exercised = append(sum.Ignored, c.Ignored...), append(sum.Exercised, c.Exercised...)
+		sum.Exercised = append(sum.Exercised, c.Exercised...)
 		for why, n := range c.Undecided {
 			sum.Undecided[why] += n
 		}
@@ -239,8 +226,6 @@ func Sum(all ...Counts) Counts {
 			same.add(f.Examples...)
 		}
 	}
-	slices.Sort(sum.Ignored)
-	sum.Ignored = slices.Compact(sum.Ignored)
 	slices.SortFunc(sum.Findings, func(a, b Finding) int { return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Text, b.Text)) })
 	return sum
 }

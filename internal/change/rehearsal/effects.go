@@ -13,6 +13,8 @@ type Start struct {
 	Index uint64
 	// Time is when the request began.
 	Time time.Time
+	// Seed determines the random numbers of the replays, and is their request id.
+	Seed string
 
 	values sync.Map
 }
@@ -63,13 +65,4 @@ func (r *Run) Effects() []Effect {
 func Local[T any](r *Run) *T {
 	value, _ := r.locals.LoadOrStore((*T)(nil), new(T))
 	return value.(*T)
-}
-
-// Expiry describes an expiry time in an [Effect]. One of its two values is stable between replays, whether the script
-// computes the time from the clock or not.
-func Expiry(t time.Time) any {
-	if t.IsZero() {
-		return nil
-	}
-	return []int64{t.UnixNano(), int64(time.Until(t).Round(time.Second) / time.Second)}
 }

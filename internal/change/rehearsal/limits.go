@@ -13,6 +13,9 @@ func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) r
 	if r == nil {
 		return l.Decide(claim)
 	}
+	if claim.Mode == ratelimit.Count {
+		r.counted(claim.Key)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.replay > 0 {
@@ -32,4 +35,10 @@ func Refund(ctx context.Context, l *ratelimit.Limiter, receipt ratelimit.Receipt
 		l = r.limiter
 	}
 	l.Refund(receipt)
+}
+
+// counted records the counter of a request. Those of replays start at zero, so the decisions alone would not show that
+// a change resets a quota, or shares one that is used up.
+func (r *Run) counted(key ratelimit.Key) {
+	r.Did(Effect{Kind: "the counter of a rate limit", Value: key})
 }

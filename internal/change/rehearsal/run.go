@@ -70,6 +70,7 @@ func Take(ctx context.Context, l *ratelimit.Limiter, key ratelimit.Key, rule rat
 	if r == nil {
 		return l.Take(key, rule)
 	}
+	r.counted(key)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.replay > 0 {

@@ -41,7 +41,6 @@ interface Report {
   verdict?: "unchanged" | "changed" | "inconclusive";
   doubts?: string[];
   untested?: Change[];
-  ignored?: string[];
   nodes: string[];
   missing: string[];
   requests: number;
@@ -167,7 +166,6 @@ function summary(r: Report, actions: HTMLElement | false): HTMLElement {
       ["By", r.author],
       ["Changes", names(r.changes)],
       ["Not exercised", names(r.untested ?? [])],
-      ["Not compared", r.ignored?.join(", ")],
       ["Missing nodes", r.missing.join(", ")],
     ]),
     actions,

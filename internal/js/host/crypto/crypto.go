@@ -74,7 +74,7 @@ func randomBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("randomBytes: invalid size %s, expected an integer from 1 to %d", call.Argument(0), maxRandom)
 	}
 	b := make([]byte, int(n))
-	_, _ = rand.Read(b) // it never fails
+	_, _ = vm.Random("bytes").Read(b) // it never fails
 	return vm.ArrayBuffer(b)
 }
 
@@ -91,14 +91,14 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if high <= low {
 		vm.ThrowType("randomInt: the range from %d to %d is empty: max must be greater than min", int64(low), int64(high))
 	}
-	n, err := rand.Int(rand.Reader, big.NewInt(int64(high)-int64(low)))
+	n, err := rand.Int(vm.Random("integers"), big.NewInt(int64(high)-int64(low)))
 	vm.Must(err)
 	return vm.Runtime().ToValue(int64(low) + n.Int64())
 }
 
 // randomUUID is a random UUID, version 4.
 func randomUUID(vm *js.VM, _ goja.FunctionCall) goja.Value {
-	return vm.Runtime().ToValue(uuid.NewString())
+	return vm.Runtime().ToValue(uuid.Must(uuid.NewRandomFromReader(vm.Random("uuid"))).String())
 }
 
 func hexEncode(vm *js.VM, call goja.FunctionCall) goja.Value {

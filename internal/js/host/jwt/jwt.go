@@ -15,7 +15,6 @@ import (
 	"github.com/dop251/goja"
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
@@ -153,7 +152,7 @@ func (o options) claims(v goja.Value) []byte {
 	if dec.Decode(&claims) != nil || claims == nil {
 		o.fail("the claims must be an object")
 	}
-	now := clock.Now()
+	now := o.vm.Now()
 	if _, there := claims["iat"]; !there {
 		claims["iat"] = now.Unix()
 	}

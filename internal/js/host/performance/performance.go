@@ -17,6 +17,9 @@ func Global() js.Global {
 	return js.Global{Name: "performance", New: func(vm *js.VM) goja.Value {
 		return vm.Lazy([]js.Export{
 			native.Function("now", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
+				if vm.Replaying() {
+					return vm.Runtime().ToValue(milliseconds(vm.Now().Sub(origin()).Abs()))
+				}
 				return vm.Runtime().ToValue(milliseconds(time.Since(origin())))
 			}),
 			{Name: "timeOrigin", New: func(vm *js.VM) goja.Value {

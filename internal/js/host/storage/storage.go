@@ -12,7 +12,6 @@ import (
 	"github.com/dop251/goja"
 	"github.com/dustin/go-humanize"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
@@ -54,7 +53,7 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	case lives < 0:
 		s.set(k, data, time.Time{})
 	default:
-		s.set(k, data, clock.Now().Add(lives))
+		s.set(k, data, vm.Now().Add(lives))
 	}
 	return goja.Undefined()
 }

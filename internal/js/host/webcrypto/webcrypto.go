@@ -10,7 +10,6 @@ package webcrypto
 
 import (
 	"context"
-	"crypto/rand"
 	"reflect"
 	"runtime"
 	"sync"
@@ -29,7 +28,9 @@ func Globals() []js.Global {
 		{Name: "crypto", New: func(vm *js.VM) goja.Value {
 			return vm.Lazy([]js.Export{
 				native.Function("getRandomValues", 1, randomValues),
-				native.Function("randomUUID", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value { return vm.Runtime().ToValue(uuid.NewString()) }),
+				native.Function("randomUUID", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
+					return vm.Runtime().ToValue(uuid.Must(uuid.NewRandomFromReader(vm.Random("uuid"))).String())
+				}),
 				{Name: "subtle", New: func(vm *js.VM) goja.Value { return vm.Lazy(subtle()) }},
 			})
 		}},
@@ -71,7 +72,7 @@ func randomValues(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if len(b) > maxRandom {
 		domexception.Throw(vm, "QuotaExceededError", "getRandomValues: expected at most %d bytes, got %d", maxRandom, len(b))
 	}
-	_, _ = rand.Read(b) // it never fails
+	_, _ = vm.Random("bytes").Read(b) // it never fails
 	return v
 }
 

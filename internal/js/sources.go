@@ -1,0 +1,53 @@
+package js
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"io"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/clock"
+)
+
+// replay returns the run of the current call in an engine for rehearsals. It is nil at the top level of a module,
+// which runs in only some replays of a request.
+func (vm *VM) replay() *rehearsal.Run {
+	if !vm.engine.replays || !vm.active || vm.scope == nil {
+		return nil
+	}
+	return rehearsal.Of(vm.ctx)
+}
+
+// Replaying reports whether the clock and the random numbers of the call are those of a rehearsal's replay.
+func (vm *VM) Replaying() bool { return vm.replay() != nil }
+
+// Now returns the time for scripts. In a replay, it stays at the beginning of the live request.
+func (vm *VM) Now() time.Time {
+	if run := vm.replay(); run != nil {
+		return run.Start.Time
+	}
+	return clock.Now()
+}
+
+// Random returns a source of random bytes that never fails. All replays of a request get the same ones for a purpose.
+func (vm *VM) Random(purpose string) io.Reader {
+	if run := vm.replay(); run != nil {
+		return run.Random(purpose)
+	}
+	return rand.Reader
+}
+
+// setSources connects Date and Math.random.
+func (vm *VM) setSources() {
+	if !vm.engine.replays {
+		vm.rt.SetTimeSource(clock.Now)
+		return
+	}
+	vm.rt.SetTimeSource(vm.Now)
+	vm.rt.SetRandSource(func() float64 {
+		var b [8]byte
+		_, _ = vm.Random("Math.random").Read(b[:]) // it never fails
+		return float64(binary.LittleEndian.Uint64(b[:])>>11) / (1 << 53)
+	})
+}
