@@ -18,12 +18,18 @@ type applied struct {
 	Version uint64 `json:"version"`
 	// Fields are those that would change; for dry runs only.
 	Fields []resource.Difference `json:"fields,omitempty"`
+	// Uncompared and Uncompiled are what a dry run by a read token has left out.
+	Uncompared []string `json:"uncompared,omitempty"`
+	Uncompiled bool     `json:"uncompiled,omitempty"`
 }
 
 // applyBody is the data of the answer.
 type applyBody struct {
+	// Index is that of the change in the history; for dry runs, that of the last change before.
 	Index   uint64    `json:"index"`
 	Results []applied `json:"results"`
+	// ReadOnly is set if the caller could not apply the plan.
+	ReadOnly bool `json:"readOnly,omitempty"`
 }
 
 // apply makes several changes, all or none; with dryRun it says what it would do.
@@ -65,7 +71,7 @@ func (c *call) applyOrPlan(changes []change.Change, dryRun bool) (body applyBody
 
 // applyBodyOf is the data for changes that were made.
 func applyBodyOf(changes []change.Change, all change.Results) applyBody {
-	body := applyBody{Index: all.Index, Results: []applied{}}
+	body := applyBody{Index: all.Transaction, Results: []applied{}}
 	for i, r := range all.Each {
 		one := outcome(changes[i], r.Created, r.Changed)
 		if r.Object != nil {
@@ -77,12 +83,13 @@ func applyBodyOf(changes []change.Change, all change.Results) applyBody {
 }
 
 func (c *call) planAll(changes []change.Change) (body applyBody, warnings []string, err error) {
-	plan, err := c.app.Writer().Plan(c.r.Context(), changes...)
+	plan, err := c.plan(changes)
 	c.index = max(c.index, plan.Index)
-	body = applyBody{Index: plan.Index, Results: []applied{}}
+	body = applyBody{Index: c.db.VersionOf(plan.Index), Results: []applied{}, ReadOnly: c.review}
 	for i, p := range plan.Each {
 		one := outcome(changes[i], p.Created, p.Changed)
 		one.Version, one.Fields = p.Version, p.Differences
+		one.Uncompared, one.Uncompiled = p.Uncompared, p.Uncompiled
 		body.Results = append(body.Results, one)
 	}
 	return body, plan.Warnings, err

@@ -43,9 +43,12 @@ type call struct {
 	r     *http.Request
 	log   *zap.Logger
 	index uint64 // what the answer is at least as new as
+	// written is the log entry of the request's change, if the response may be newer than that.
+	written uint64
 
 	rights rights // of whoever sends the request
 	strict bool   // whether warnings fail a change
+	review bool   // whether it is a dry run by a token that may only read
 
 	kind *resource.Kind // for endpoints of resources
 	key  []string       // the segments after the kind or the noun, decoded
@@ -65,7 +68,17 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			c.logInternal(err)
 		}
 	}
-	rep.write(w, c.index)
+	rep.write(w, c.shownIndex())
+}
+
+// shownIndex is the value of X-DGate-Index, in the numbering of the history. After a restore that differs from the
+// log's, which is the only one that a node of an earlier release can wait for.
+func (c *call) shownIndex() uint64 {
+	index := cmp.Or(c.written, c.index)
+	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedLevel() < state.LevelRollouts {
+		return index
+	}
+	return c.db.VersionOf(index)
 }
 
 // logInternal tells the operator what the client is not told.
@@ -108,7 +121,7 @@ func (h *Handler) answer(c *call) (rep *reply, err error) {
 		return nil, err // without an index, which would tell something about the store
 	}
 	c.index = c.app.Index()
-	if err := cmp.Or(notFound, c.rights.meet(e.need)); err != nil {
+	if err := cmp.Or(notFound, c.admit(e)); err != nil {
 		return nil, err
 	}
 	c.r = c.r.WithContext(change.Guarded(state.WithOrigin(c.r.Context(), c.origin()), c.judge))
@@ -166,8 +179,8 @@ func (c *call) open() error {
 		if err != nil {
 			return resource.Errorf(resource.BadRequest, "index must be a number, as in X-DGate-Index")
 		}
-		if err := c.db.Wait(ctx, index); errors.Is(err, context.DeadlineExceeded) {
-			return resource.Errorf(resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.db.Applied(), index)
+		if err := c.db.WaitVersion(ctx, index); errors.Is(err, context.DeadlineExceeded) {
+			return resource.Errorf(resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.shownIndex(), index)
 		} else if err != nil {
 			return err
 		}
@@ -181,6 +194,8 @@ type endpoint struct {
 	run func(*call) (*reply, error)
 	// need is what whoever asks must be allowed to do.
 	need need
+	// dryRun, if set, replaces need for requests with dryRun=true.
+	dryRun need
 	// alive endpoints answer without the store.
 	alive bool
 	// everything is what an endpoint shows or replaces that has all secrets, "" for others. It is

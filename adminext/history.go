@@ -51,6 +51,10 @@ func shown(t *state.Transaction) resource.Transaction {
 		}
 		one.Changes = append(one.Changes, r)
 	}
+	if one.Canary = canaryEventOf(t); one.Canary != nil && len(one.Changes) == 0 {
+		key := map[string]string{"namespace": t.Canary.Namespace, "name": t.Canary.Action}
+		one.Changes = append(one.Changes, resource.Revision{Kind: resource.CanaryKind, Key: key, Action: "changed"})
+	}
 	return one
 }
 
@@ -112,7 +116,7 @@ func (c *call) wantedHistory() (func(*state.Transaction) bool, error) {
 				return true
 			}
 		}
-		return key == resource.Key{}
+		return key == resource.Key{} || t.Canary.ID != "" && key == resource.Key{Namespace: t.Canary.Namespace}
 	}, nil
 }
 
@@ -205,8 +209,8 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 	if err := change.CheckStrict(c.r.Context(), undo.Warnings); err != nil {
 		return nil, err
 	}
-	body := applyBody{Index: c.index, Results: []applied{}}
 	if len(changes) == 0 {
+		body := applyBody{Results: []applied{}} // any index but 0 could be that of another change
 		return dataReply(http.StatusOK, body, append(undo.Warnings, "there is nothing to undo: everything is as it was before")), nil
 	}
 	origin := c.origin()

@@ -26,15 +26,16 @@ var nodePaths = []struct {
 	{[]string{"health"}, methods{http.MethodGet: {run: healthz, alive: true, need: free}}},
 	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, alive: true, need: free}}},
 	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: reads}}},
-	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes}}},
+	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes, dryRun: reads}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
 	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: reads}}},
 	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, alive: true, need: reads}}},
 	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, need: writes}}},
 	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: schedules, need: reads}}},
 	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, need: writes}}},
-	{[]string{"candidate"}, methods{http.MethodGet: {run: candidateReport, need: readsAll}, http.MethodPut: {run: tryCandidate, need: writesAll}, http.MethodDelete: {run: endCandidate, need: writesAll}}},
-	{[]string{"candidate", "promote"}, methods{http.MethodPost: {run: promoteCandidate, need: writesAll}}},
+	{[]string{"candidate"}, methods{http.MethodGet: {run: candidateReport, need: reads}, http.MethodPut: {run: tryCandidate, need: writes}, http.MethodDelete: {run: endCandidate, need: writes}}},
+	{[]string{"candidates"}, methods{http.MethodGet: {run: listCandidates, need: reads}}},
+	{[]string{"candidate", "promote"}, methods{http.MethodPost: {run: promoteCandidate, need: writes}}},
 	{[]string{"history"}, methods{http.MethodGet: {run: listHistory, need: reads}}},
 	{[]string{"history", "rollback"}, methods{http.MethodPost: {run: rollback, need: writes}}},
 	{[]string{"tail"}, methods{http.MethodGet: {run: watch, need: reads}}},
@@ -51,6 +52,7 @@ var nodePaths = []struct {
 	{[]string{"cluster", "token"}, revealing(clusterToken, "the join token")},
 	{[]string{"cluster", "backup"}, revealing(clusterBackup, "a backup")},
 	{[]string{"cluster", "restore"}, methods{http.MethodPost: {run: clusterRestore, need: administrates, everything: "a restore"}}},
+	{[]string{"cluster", "restore", "preview"}, methods{http.MethodPost: {run: previewRestore, need: administrates, everything: "a restore"}}},
 }
 
 // edge is the role of a node that never votes.

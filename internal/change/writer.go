@@ -46,6 +46,8 @@ type Change struct {
 	// Kept tells that secrets which are [resource.Redacted] are stored where the change will be made. It is for
 	// [Writer.Plan] in another store.
 	Kept bool
+	// Confined is set by a guard if the caller must learn nothing about other namespaces from warnings.
+	Confined bool
 
 	sealed map[string]string // what secret fields are stored as, see [Writer.RestoreChange]
 }
@@ -85,7 +87,11 @@ type Result struct {
 
 // Results is what became of several changes.
 type Results struct {
+	// Index is that of the log entry, to wait for.
 	Index uint64
+	// Transaction is the index to show: that of the change in the history. If nothing changed, the history has no
+	// such index.
+	Transaction uint64
 	// Each has a result for each change, in order; the warnings are not repeated there.
 	Each     []Result
 	Warnings []string

@@ -12,16 +12,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
 
 // Exit codes.
 const (
-	exitOK          = 0
-	exitFailure     = 1
-	exitDifferences = 2 // diff or a rehearsal found some
-	exitIncomplete  = 2 // import has left something out
-	exitNoTopic     = 3
+	exitOK           = 0
+	exitFailure      = 1
+	exitDifferences  = 2 // diff or a rehearsal found some
+	exitAborted      = 2 // the canary that apply has waited for
+	exitInconclusive = 4 // a rehearsal has found no differences, but there may be some
+	exitIncomplete   = 2 // import has left something out
+	exitNoTopic      = 3
 )
 
 // Program is a command line under some name. The zero value is dgate-cli.
@@ -32,6 +35,8 @@ type Program struct {
 	Version version.Info
 	// Getenv reads the environment. Default: [os.Getenv].
 	Getenv func(string) string
+	// Setenv sets a variable of an --envfile, unless it is set. Default: [envfile.Setenv].
+	Setenv func(name, value string) error
 	// Commands makes the commands that this program has beside those of dgate-cli: what needs the script
 	// engine, or Caddy. Their group is [GroupAuthors], their errors can have an exit code, see [Exit].
 	// Default: none.
@@ -54,6 +59,9 @@ func (p Program) complete() Program {
 	}
 	if p.Getenv == nil {
 		p.Getenv = os.Getenv
+	}
+	if p.Setenv == nil {
+		p.Setenv = envfile.Setenv
 	}
 	return p
 }

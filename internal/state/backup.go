@@ -45,7 +45,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 		}
 		s, err := decodeStored(value, false)
 		if err == nil {
-			level = max(level, levelOfData(key.Kind, s.data), levelOfExpiry(s.expires))
+			level = max(level, levelOfData(key, s.data), levelOfExpiry(s.expires))
 			_, err = s.record(key).Object()
 		}
 		return err
@@ -59,6 +59,25 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	header := m.header()
 	header.Level = level
 	return header, counts, nil
+}
+
+// ScanBackup calls visit for each resource of a backup whose kind is wanted. related reports whether the backup is of
+// this cluster, or of the one that this cluster was restored or recovered from.
+func (db *DB) ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) error) (related bool, err error) {
+	m, err := readBackup(r, func(key resource.Key, value []byte) error {
+		if !wanted(key.Kind) {
+			return nil
+		}
+		s, err := decodeStored(value, false)
+		if err != nil {
+			return err
+		}
+		return visit(s.record(key))
+	}, func(section, []byte, []byte) error { return nil })
+	if err != nil {
+		return false, fmt.Errorf("read backup: %w", err)
+	}
+	return m.sealID() == db.SealID(), nil
 }
 
 // readBackup calls add for every resource of a backup, and then history for everything in that. It fails when

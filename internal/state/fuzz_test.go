@@ -33,7 +33,7 @@ func FuzzEntry(f *testing.F) {
 	for _, cmd := range []Command{
 		{ID: [16]byte{2}, ClusterID: "d", ReplaceID: true},
 		{Restore: restore, Origin: &Origin{}},
-		{Ops: []Op{put(f, service("s", "http://b"))}, Origin: &Origin{"ada", "command", 3}},
+		{Ops: []Op{put(f, service("s", "http://b"))}, Origin: &Origin{"ada", "command", 3, CanaryEvent{"id", "shop", "aborted", "why"}}},
 		{Ops: append(own("x"), Require(resource.Key{Kind: Lock, Name: "l"}, Condition{Mode: AtVersion, Version: 3}), restore.PutPart(0, []byte("p")))},
 	} {
 		more, err := cmd.Encode()
