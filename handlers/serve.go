@@ -49,8 +49,7 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		default:
 			request.LogHandledError(h.logger, r, route.state, err)
 		}
-		if written {
-			out.Complete = true
+		if out.Complete = written; written {
 			return nil
 		}
 		err = request.HandlerError(out, err, h.debug)
