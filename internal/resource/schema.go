@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
@@ -67,7 +69,8 @@ type schema struct {
 type memo struct {
 	mu   sync.Mutex
 	idle map[string][]*schema
-	size int // of the JSON of all of them
+	size int  // of the JSON of all of them
+	ecma bool // their patterns are those of ECMAScript
 }
 
 // schemas saves compiling a schema for each document.
@@ -80,7 +83,7 @@ func (m *memo) take(raw json.RawMessage) (*schema, error) {
 	if s := m.find(raw); s != nil {
 		return s, nil
 	}
-	return compileSchema(raw)
+	return compileSchema(raw, m.ecma)
 }
 
 func (m *memo) find(raw json.RawMessage) *schema {
@@ -108,8 +111,9 @@ func (m *memo) put(raw json.RawMessage, s *schema) {
 	m.idle[string(raw)] = append(m.idle[string(raw)], s)
 }
 
-// compileSchema compiles a schema. Errors are joined *FieldError values that say where it is wrong.
-func compileSchema(raw json.RawMessage) (s *schema, err error) {
+// compileSchema compiles a schema. With ecma, patterns have the syntax of ECMAScript. Errors are joined *FieldError
+// values that say where it is wrong.
+func compileSchema(raw json.RawMessage, ecma bool) (s *schema, err error) {
 	defer func() {
 		// The library gets strangers' bytes, and may be called on a goroutine of a script.
 		r := recover()
@@ -135,10 +139,14 @@ func compileSchema(raw json.RawMessage) (s *schema, err error) {
 	c.DefaultDraft(jsonschema.Draft2020)
 	c.UseLoader(noLoader{})
 	c.UseRegexpEngine(s.budget.compile)
+	if ecma {
+		c.UseRegexpEngine(s.budget.compileECMAScript)
+	}
 	c.AssertFormat()
 	c.RegisterVocabulary(&jsonschema.Vocabulary{
 		URL: "dgate:///steps",
 		Compile: func(c *jsonschema.CompilerContext, obj map[string]any) (jsonschema.SchemaExt, error) {
+			tightenFormat(c.Enqueue(nil), ecma)
 			return newApplied(c, obj, s.budget), nil
 		},
 	})
@@ -150,6 +158,32 @@ func compileSchema(raw json.RawMessage) (s *schema, err error) {
 		return nil, schemaMistakes(doc, err)
 	}
 	return s, nil
+}
+
+// tightenFormat rejects values that the library's formats accept by mistake: an email address without a local part, signs
+// in an IPv4 address, and spaces in a URI. Stored documents may well have the last, so only OpenAPI schemas reject them.
+func tightenFormat(s *jsonschema.Schema, openAPI bool) {
+	format := s.Format
+	if format == nil {
+		return
+	}
+	var invalid func(text string) bool
+	switch {
+	case format.Name == "email":
+		invalid = func(text string) bool { return strings.HasPrefix(text, "@") }
+	case format.Name == "ipv4":
+		invalid = func(text string) bool { return strings.ContainsAny(text, "+-") }
+	case openAPI && slices.Contains([]string{"uri", "uri-reference", "iri", "iri-reference"}, format.Name):
+		invalid = func(text string) bool { return strings.Contains(text, " ") }
+	default:
+		return
+	}
+	s.Format = &jsonschema.Format{Name: format.Name, Validate: func(v any) error {
+		if text, _ := v.(string); invalid(text) {
+			return errors.New("invalid " + format.Name)
+		}
+		return format.Validate(v)
+	}}
 }
 
 // check says where data does not match.

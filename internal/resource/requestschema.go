@@ -1,0 +1,108 @@
+package resource
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dlclark/regexp2/v2"
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+const (
+	// maxECMAScriptPattern bounds a pattern of a request schema, in bytes.
+	maxECMAScriptPattern = 8 << 10
+	// maxBacktracking bounds the backtracking stack of one match, in machine words.
+	maxBacktracking = 4 << 20
+)
+
+// ecmaSchemas is like schemas, for those with ECMAScript patterns.
+//
+//nolint:gochecknoglobals // what it holds follows from its keys alone
+var ecmaSchemas = memo{ecma: true}
+
+// RequestSchema is a JSON Schema for a part of a request. It is safe for concurrent use.
+type RequestSchema struct {
+	raw  json.RawMessage
+	memo *memo
+}
+
+// NewRequestSchema compiles a schema. Its patterns have the syntax of ECMAScript if ecma is set, and else that of RE2.
+// Errors are joined *FieldError values whose fields begin with "schema".
+func NewRequestSchema(raw json.RawMessage, ecma bool) (*RequestSchema, error) {
+	r := &RequestSchema{raw: raw, memo: &schemas}
+	if ecma {
+		r.memo = &ecmaSchemas
+	}
+	s, err := r.memo.take(raw)
+	if err != nil {
+		return nil, err
+	}
+	r.memo.put(raw, s)
+	return r, nil
+}
+
+// Check returns the places where data does not match, as joined *FieldError values whose fields begin with "data".
+func (r *RequestSchema) Check(data json.RawMessage) error {
+	s, err := r.memo.take(r.raw)
+	if err != nil {
+		return err
+	}
+	defer r.memo.put(r.raw, s)
+	return s.check(data)
+}
+
+// MemberField returns the field of a [FieldError] for a member of the object at parent, such as query.page.
+func MemberField(parent, name string) string { return parent + selector(name) }
+
+// CheckECMAScriptPattern reports whether a request schema with ECMAScript patterns can have a pattern.
+func CheckECMAScriptPattern(pattern string) error {
+	_, err := (&costBudget{left: 1 << 30}).compileECMAScript(pattern)
+	return err
+}
+
+// compileECMAScript is a [jsonschema.RegexpEngine]. It prefers RE2, which needs linear time. RE2 lacks lookaround,
+// backreferences, \u and large repeat counts, and its \s matches only ASCII.
+func (s *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error) {
+	if !strings.Contains(pattern, `\s`) && !strings.Contains(pattern, `\S`) {
+		if re, err := s.compile(pattern); err == nil {
+			return re, nil
+		}
+	}
+	if len(pattern) > maxECMAScriptPattern {
+		return nil, fmt.Errorf("it is longer than %d bytes", maxECMAScriptPattern)
+	}
+	s.spend(parseSteps(pattern), pattern)
+	options := regexp2.ECMAScript
+	if strings.Contains(pattern, `\p{`) || strings.Contains(pattern, `\P{`) || strings.Contains(pattern, `\u{`) {
+		options |= regexp2.Unicode
+	}
+	re, err := regexp2.Compile(pattern, options, regexp2.OptionMaxBacktrackingStackSize(maxBacktracking))
+	if err != nil {
+		return nil, err
+	}
+	return &backtracking{re, s}, nil
+}
+
+// backtracking is a regular expression whose cost is not known in advance. It takes a step for each microsecond.
+type backtracking struct {
+	re     *regexp2.Regexp
+	budget *costBudget
+}
+
+// String implements [jsonschema.Regexp].
+func (b *backtracking) String() string { return b.re.String() }
+
+// MatchString implements [jsonschema.Regexp]. A match that exceeds a limit ends the check: below "not", a mismatch
+// would admit the value.
+func (b *backtracking) MatchString(text string) bool {
+	b.re.MatchTimeout = time.Duration(b.budget.left) * time.Microsecond
+	start := time.Now()
+	matched, err := b.re.MatchString(text)
+	if err != nil {
+		b.budget.left = 0
+	}
+	b.budget.spend(1+int(time.Since(start).Microseconds()), b.String())
+	return matched
+}
