@@ -19,6 +19,7 @@ func TestCacheBeforeGuards(t *testing.T) {
 		"harmless lines":    {later: `{"caddy":"encode gzip\nheader {\n\tX-A b\n}\nuri strip_prefix /a"}`, kept: true},
 		"query":             {later: `{"validate":{"query":{}}}`, kept: true},
 		"headers":           {later: `{"validate":{"headers":{}}}`},
+		"cookies":           {later: `{"validate":{"cookies":{}}}`},
 		"ip":                {later: `{"ip":{"allow":"192.0.2.1"}}`},
 		"ip, other methods": {later: `{"ip":{"allow":"192.0.2.1"},"when":"method('POST')"}`},
 		"key-auth":          {later: `{"key-auth":{}}`},

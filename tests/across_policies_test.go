@@ -82,8 +82,8 @@ var crossedPolicies = map[string]crossed{
 		other: `[{"rate-limit": {"limit": 5, "window": "1h", "by": "{http.request.header.X-Client}"}}]`, changed: `RateLimit: "5/3600s";r=`, found: "route rate-limit, differs in response header Ratelimit-Policy",
 	},
 	"validate": {
-		use:  `[{"validate": {"headers": {"required": ["x-a"]}, "body": {"type": "object"}}}]`,
-		site: "dgate_validate { headers `{\"required\": [\"x-a\"]}`; body `{\"type\": \"object\"}` }",
+		use:  `[{"validate": {"headers": {"required": ["x-a"]}, "body": {"type": "object", "nullable": true}, "openapi": true, "content": {"image/*": true}}}]`,
+		site: "dgate_validate { openapi; content image/*; headers `{\"required\": [\"x-a\"]}`; body `{\"type\": \"object\"}` }",
 		pass: map[string]string{"X-A": "1"}, refuse: map[string]string{}, status: 400,
 		other: `[{"validate": {"headers": {"required": ["x-b"]}}}]`, changed: "400", found: "200 → 400, route validate, response from the policy validate",
 	},

@@ -17,6 +17,7 @@ var newFeatures = []struct{ path, body, marker string }{
 	{"/api/v1/namespace/roles", `{"use": [{"jwt": {"secret": "k", "claims": {"role": ["a", "b"]}}}]}`, `"role":["a","b"]`},
 	{"/api/v1/namespace/named", `{"use": [{"rate-limit": {"limit": 1, "window": "1h", "name": "api"}}]}`, `"name":"api"`},
 	{"/api/v1/namespace/monthly", `{"use": [{"rate-limit": {"limit": 1, "window": "month"}}]}`, `"window":"month"`},
+	{"/api/v1/namespace/described", `{"use": [{"validate": {"body": {"nullable": true}, "openapi": true}}]}`, `"openapi":true`},
 	{"/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{"/api/v1/route/default/host", `{"hosts": ["a.test"], "paths": ["/host"]}`, `"hosts":["a.test"]`},
 	{"/api/v1/route/default/when", `{"paths": ["/when"], "when": "method('GET')"}`, `"when":"method(`},

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -14,12 +16,90 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
+
+// sameAsBody is the value in the option content that stands for the schema of the option body.
+const sameAsBody = `"body"`
+
+func isJSON(media string) bool {
+	return strings.HasSuffix(media, "/json") || strings.HasSuffix(media, "+json")
+}
+
+// provisionContent compiles the option content.
+func (v *Validate) provisionContent() (err error) {
+	v.content = make(map[string]*partSchema, len(v.Content))
+	for _, key := range slices.Sorted(maps.Keys(v.Content)) {
+		option, media, schema := resource.MemberField("content", key), strings.ToLower(key), v.Content[key]
+		parsed, _, _ := mime.ParseMediaType(key)
+		_, twice := v.content[media]
+		switch {
+		case parsed != media || !strings.Contains(media, "/"):
+			return fmt.Errorf("%s must be a media type without parameters, such as text/csv or image/*", option)
+		case twice:
+			return fmt.Errorf("%s is listed twice", option)
+		case string(schema) == "true":
+			v.content[media] = nil
+		case !isJSON(media) && !isForm(media) && !strings.HasSuffix(media, "/*"):
+			return fmt.Errorf("%s must be true: only JSON and forms can have a schema", option)
+		case string(schema) == sameAsBody && v.body == nil:
+			return fmt.Errorf("%s refers to body, which is not set", option)
+		case string(schema) == sameAsBody:
+			v.content[media] = v.body
+		default:
+			if v.content[media], err = newPartSchema(option, "body", schema, v.OpenAPI); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// releaseShapes frees the decoded schemas that only JSON bodies use, because JSON needs no conversion.
+func (v *Validate) releaseShapes() {
+	needed := map[*partSchema]bool{v.body: false}
+	for media, s := range v.content {
+		needed[s] = needed[s] || !isJSON(media)
+	}
+	for s, forForms := range needed {
+		if s != nil && !forForms {
+			s.shape, s.properties = nil, nil
+		}
+	}
+}
+
+// schemaFor returns the schema of the most specific option that accepts a media type. It is nil if the body passes unread.
+func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
+	if s, ok := v.content[media]; ok {
+		return s, true
+	}
+	major, minor, ok := strings.Cut(media, "/")
+	if _, suffix, ok := strings.Cut(minor, "+"); ok {
+		if s, ok := v.content[major+"/*+"+suffix]; ok {
+			return s, true
+		}
+	}
+	if v.body != nil && (media == "application/json" || strings.HasSuffix(media, "+json")) {
+		return v.body, true
+	}
+	if s, accepted = v.content[major+"/*"]; !accepted || !ok {
+		s, accepted = v.content["*/*"]
+	}
+	if !isJSON(media) && !isForm(media) {
+		s = nil
+	}
+	return s, accepted
+}
 
 // checkBody validates the body and restores it. It rejects bodies that the upstream could parse differently. A zero
 // status means 400.
 func (v *Validate) checkBody(r *http.Request) (status int, violations []violation, _ error) {
 	if hook.Connects(r) {
+		return 0, nil, nil
+	}
+	media, params, valid := mediaTypeOf(r.Header)
+	schema, accepted := v.schemaFor(media)
+	if valid && accepted && schema == nil && r.ContentLength != 0 {
 		return 0, nil, nil
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, int64(v.MaxBody)+1))
@@ -33,38 +113,58 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	r.TransferEncoding = nil
 	if len(body) == 0 {
 		r.Body = http.NoBody
-		switch r.Method {
-		case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodDelete:
+		switch {
+		case v.OptionalBody, r.Method == http.MethodGet, r.Method == http.MethodHead, r.Method == http.MethodOptions,
+			r.Method == http.MethodDelete && !v.OpenAPI:
 			return 0, nil, nil
+		case schema == nil || media != urlEncoded: // a form without fields is empty
+			return 0, []violation{{"body", "is required"}}, nil
 		}
-		if v.OptionalBody {
-			return 0, nil, nil
-		}
-		return 0, []violation{{"body", "is required"}}, nil
 	}
-	if !plainJSON(r.Header) {
-		return http.StatusUnsupportedMediaType, []violation{{"headers.content-type", "must be application/json in UTF-8, and the body not compressed"}}, nil
+	charset, given := params["charset"]
+	if !valid || schema == nil || strings.Join(r.Header["Content-Encoding"], "") != "" || given && !strings.EqualFold(charset, "utf-8") {
+		return http.StatusUnsupportedMediaType, []violation{{"headers.content-type", "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"}}, nil
 	}
-	if !utf8.Valid(body) {
-		return 0, []violation{{"body", "must be valid UTF-8"}}, nil
+	switch media {
+	case urlEncoded:
+		return 0, schema.checkEncoded(string(body), "form"), nil
+	case multipartForm:
+		return 0, schema.checkMultipart(body, params["boundary"]), nil
 	}
-	if violations := v.body.check(body); violations != nil {
-		return 0, violations, nil
-	}
-	if err := checkMembers(json.NewDecoder(bytes.NewReader(body))); err != nil {
-		return 0, []violation{{"body", err.Error()}}, nil
-	}
-	return 0, nil, nil
+	return 0, schema.checkJSON(body), nil
 }
 
-// plainJSON reports whether a body is JSON by its headers, in one way only.
-func plainJSON(h http.Header) bool {
-	if len(h["Content-Type"]) != 1 || strings.Join(h["Content-Encoding"], "") != "" {
-		return false
+// mediaTypeOf returns the media type of a request, which is "" without the header. It is not valid if the upstream could
+// read another one.
+func mediaTypeOf(h http.Header) (media string, params map[string]string, valid bool) {
+	if len(h["Content-Type"]) != 1 {
+		return "", nil, len(h["Content-Type"]) == 0
 	}
 	media, params, err := mime.ParseMediaType(h["Content-Type"][0])
-	charset, given := params["charset"]
-	return err == nil && (media == "application/json" || strings.HasSuffix(media, "+json")) && (!given || strings.EqualFold(charset, "utf-8"))
+	return media, params, err == nil
+}
+
+// mediaTypes lists the accepted ones for an error message.
+func (v *Validate) mediaTypes() string {
+	all := slices.Collect(maps.Keys(v.content))
+	if v.body != nil {
+		all = append(all, "application/json")
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), " or ")
+}
+
+func (s *partSchema) checkJSON(body []byte) []violation {
+	if !utf8.Valid(body) {
+		return []violation{{"body", "must be valid UTF-8"}}
+	}
+	if violations := s.check(body); violations != nil {
+		return violations
+	}
+	if err := checkMembers(json.NewDecoder(bytes.NewReader(body))); err != nil {
+		return []violation{{"body", err.Error()}}
+	}
+	return nil
 }
 
 // checkMembers rejects objects that have a member twice: some programs read the first one, others the last. The

@@ -3,8 +3,11 @@ package validate
 import (
 	"encoding/json"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
 // spellingsOf returns the property names of a schema, by their lowercase form.
@@ -49,4 +52,38 @@ func (s *partSchema) headersOf(r *http.Request) map[string][]string {
 		headers[spelling] = []string{r.Host}
 	}
 	return headers
+}
+
+// cookiesOf returns the cookies of a request, percent-decoded. net/http would skip invalid ones, which the upstream may read.
+func cookiesOf(r *http.Request) map[string][]string {
+	cookies := map[string][]string{}
+	for _, line := range r.Header["Cookie"] {
+		for pair := range strings.SplitSeq(line, ";") {
+			name, value, _ := strings.Cut(pair, "=")
+			name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+			if len(value) > 1 && value[0] == '"' && value[len(value)-1] == '"' {
+				value = value[1 : len(value)-1]
+			}
+			if decoded, err := url.PathUnescape(value); err == nil {
+				value = decoded
+			}
+			if name != "" {
+				cookies[name] = append(cookies[name], value)
+			}
+		}
+	}
+	return cookies
+}
+
+// pathOf returns the path parameters that the schema names.
+func (s *partSchema) pathOf(r *http.Request) map[string][]string {
+	params := map[string][]string{}
+	for _, names := range s.spellings {
+		for _, name := range names {
+			if value := policy.PathParam(r, name); value != "" {
+				params[name] = []string{value}
+			}
+		}
+	}
+	return params
 }

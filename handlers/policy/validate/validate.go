@@ -2,14 +2,11 @@
 package validate
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"net/http"
-	"net/url"
-	"strconv"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
@@ -18,15 +15,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 // Validate checks requests against JSON Schemas. Invalid requests get 400 with application/problem+json (RFC 9457)
 // that lists the errors.
 type Validate struct {
-	// Schema of the body, which must be JSON then. Requests other than GET, HEAD, OPTIONS and DELETE must
-	// have one.
+	// Schema of a JSON body. Other media types get 415, unless `content` lists them. Requests other than GET, HEAD,
+	// OPTIONS and DELETE must have a body.
 	Body json.RawMessage `json:"body,omitempty"`
+
+	// Accepted media types, such as `multipart/form-data` or `image/*`. The value is a schema for JSON and forms,
+	// `body` for the schema of that option, or `true` to pass the body unread. Default: only JSON.
+	Content map[string]json.RawMessage `json:"content,omitempty"`
 
 	// Let requests without a body pass as well. Default: false.
 	OptionalBody bool `json:"optional_body,omitempty"`
@@ -38,11 +39,48 @@ type Validate struct {
 	// Schema of the headers, an object whose property names are case-insensitive. Their values have types as in the query.
 	Headers json.RawMessage `json:"headers,omitempty"`
 
-	// Maximum body size; larger requests get 413. Default: 1 MiB.
+	// Schema of the cookies, an object. Their values have types as in the query.
+	Cookies json.RawMessage `json:"cookies,omitempty"`
+
+	// Schema of the route's path parameters, an object. Their values have types as in the query. Not for sites.
+	Path json.RawMessage `json:"path,omitempty"`
+
+	// How lists and objects are serialized, by field, such as `{"query.ids": {"explode": false}}`. Each has `style` and
+	// `explode` as in OpenAPI, and `allow_empty`. Default: a list repeats its name.
+	Styles map[string]json.RawMessage `json:"styles,omitempty"`
+
+	// Read the schemas as OpenAPI does: with `nullable`, `readOnly`, `discriminator` and ECMAScript patterns. DELETE
+	// requests then need a body, too. Default: false.
+	OpenAPI bool `json:"openapi,omitempty"`
+
+	// Maximum size of a body that is checked; larger requests get 413. Default: 1 MiB.
 	MaxBody policy.Size `json:"max_body,omitempty"`
 
-	env                  *policy.Env
-	body, query, headers *partSchema
+	env                                 *policy.Env
+	body, query, headers, cookies, path *partSchema
+	content                             map[string]*partSchema // by lowercase media range; nil passes unread
+	level                               int
+}
+
+// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
+func (v *Validate) UnmarshalJSON(data []byte) error {
+	type fields Validate
+	if err := decodeStrict(data, (*fields)(v)); err != nil {
+		return err
+	}
+	// An older node rejects a new option even if it is empty.
+	var given struct{ Content, Cookies, Path, Styles, OpenAPI json.RawMessage }
+	_ = json.Unmarshal(data, &given) // it is an object
+	if len(given.Content)+len(given.Cookies)+len(given.Path)+len(given.Styles)+len(given.OpenAPI) > 0 {
+		v.level = state.LevelRoutes
+	}
+	return nil
+}
+
+func decodeStrict(data []byte, to any) error {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.DisallowUnknownFields()
+	return dec.Decode(to)
 }
 
 // defaultMaxBody is how much of a request is held in memory to be compared with a schema.
@@ -65,8 +103,11 @@ func (*Validate) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner].
 func (v *Validate) Provision(ctx caddy.Context) error {
 	v.env.LogWarnings(ctx, v)
-	if len(v.Body)+len(v.Query)+len(v.Headers) == 0 {
-		return errors.New("body, query or headers is required, a JSON Schema")
+	if len(v.Body)+len(v.Query)+len(v.Headers)+len(v.Cookies)+len(v.Path)+len(v.Content) == 0 {
+		return errors.New("body, query or headers is required, a JSON Schema; or cookies, path or content")
+	}
+	if v.Path != nil && (v.env == nil || v.env.Site) {
+		return errors.New("path needs the parameters of a route; on a site, use the matcher path_regexp")
 	}
 	if v.MaxBody < 0 {
 		return errors.New("max_body must not be negative")
@@ -74,149 +115,41 @@ func (v *Validate) Provision(ctx caddy.Context) error {
 	if v.MaxBody == 0 {
 		v.MaxBody = defaultMaxBody
 	}
-	var errs [3]error
-	v.body, errs[0] = newPartSchema("body", v.Body)
-	v.query, errs[1] = newPartSchema("query", v.Query)
-	v.headers, errs[2] = newPartSchema("headers", v.Headers)
-	return errors.Join(errs[:]...)
-}
-
-// partSchema is the schema of a part of requests.
-type partSchema struct {
-	part       string
-	collection *resource.Collection // whose documents the part could be
-	properties map[string]property
-	spellings  map[string][]string // of property names, by their lowercase form
-}
-
-// property is what the schema says of a value that arrives as text.
-type property struct {
-	Type  any `json:"type"` // a string or a list
-	Items struct {
-		Type any `json:"type"`
-	} `json:"items"`
-}
-
-// newPartSchema is nil if there is no schema.
-func newPartSchema(part string, schema json.RawMessage) (*partSchema, error) {
-	if len(schema) == 0 {
-		return nil, nil
+	var errs [6]error
+	v.body, errs[0] = newPartSchema("body", "body", v.Body, v.OpenAPI)
+	v.query, errs[1] = newPartSchema("query", "query", v.Query, v.OpenAPI)
+	v.headers, errs[2] = newPartSchema("headers", "headers", v.Headers, v.OpenAPI)
+	v.cookies, errs[3] = newPartSchema("cookies", "cookies", v.Cookies, v.OpenAPI)
+	v.path, errs[4] = newPartSchema("path", "path", v.Path, v.OpenAPI)
+	if errs[0] == nil {
+		errs[5] = v.provisionContent()
 	}
-	s := &partSchema{part: part, collection: &resource.Collection{Name: part, Namespace: resource.DefaultNamespace, Schema: schema}}
-	if err := s.collection.Validate(); err != nil {
-		fields := resource.FieldErrors(err)
-		if len(fields) == 0 {
-			return nil, err
-		}
-		return nil, errors.New(part + strings.TrimPrefix(fields[0].Error(), "schema"))
+	if err := errors.Join(errs[:]...); err != nil {
+		return err
 	}
-	if part == "headers" {
-		s.spellings = spellingsOf(schema)
-	}
-	var known struct {
-		Properties map[string]json.RawMessage `json:"properties"`
-	}
-	_ = json.Unmarshal(schema, &known) // true and false are schemas, too
-	s.properties = make(map[string]property, len(known.Properties))
-	for name, data := range known.Properties {
-		var p property
-		_ = json.Unmarshal(data, &p)
-		s.properties[name] = p
-	}
-	return s, nil
-}
-
-// violation is a validation error in one field of a request.
-type violation struct {
-	Field   string `json:"field"`
-	Problem string `json:"problem"`
-}
-
-// check returns the violations of the schema. A nil schema accepts everything.
-func (s *partSchema) check(data []byte) []violation {
-	if s == nil {
-		return nil
-	}
-	var all []violation
-	err := s.collection.Check(&resource.Document{Data: data})
-	for _, fe := range resource.FieldErrors(err) {
-		all = append(all, violation{s.part + strings.TrimPrefix(fe.Field, "data"), fe.Problem})
-	}
-	if err != nil && all == nil {
-		all = append(all, violation{s.part, "cannot be checked"})
-	}
-	return all
-}
-
-// values makes JSON of parameters or headers.
-func (s *partSchema) values(list map[string][]string) []byte {
-	if s == nil {
-		return nil
-	}
-	object := make(map[string]any, len(list))
-	for name, texts := range list {
-		p := s.properties[name]
-		if len(texts) == 1 && !is(p.Type, "array") {
-			object[name] = typed(p.Type, texts[0])
-			continue
-		}
-		values := make([]any, len(texts))
-		for i, text := range texts {
-			values[i] = typed(p.Items.Type, text)
-		}
-		object[name] = values
-	}
-	data, err := json.Marshal(object)
-	if err != nil {
-		return []byte("null") // which is no object
-	}
-	return data
-}
-
-// is reports whether a type of a schema allows another.
-func is(typ any, name string) bool {
-	if list, ok := typ.([]any); ok {
-		for _, each := range list {
-			if each == name {
-				return true
-			}
-		}
-	}
-	return typ == name
-}
-
-// typed converts a string to the schema's type, if possible.
-func typed(typ any, text string) any {
-	if is(typ, "integer") || is(typ, "number") {
-		if _, err := strconv.ParseFloat(text, 64); err == nil && json.Valid([]byte(text)) {
-			return json.Number(text)
-		}
-	}
-	if is(typ, "boolean") && (text == "true" || text == "false") {
-		return text == "true"
-	}
-	return text
+	v.releaseShapes()
+	return v.provisionStyles()
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	var violations []violation
 	status := http.StatusBadRequest
+	if v.path != nil {
+		violations = v.path.checkFields(v.path.pathOf(r))
+	}
 	if v.query != nil {
-		query, err := url.ParseQuery(r.URL.RawQuery)
-		if err != nil {
-			violations = append(violations, violation{"query", "must be a valid query"})
-		}
-		if plain, err := url.QueryUnescape(r.URL.RawQuery); err == nil && !utf8.ValidString(plain) {
-			violations = append(violations, violation{"query", "must be valid UTF-8"})
-		}
-		violations = append(violations, v.query.check(v.query.values(query))...)
+		violations = append(violations, v.query.checkEncoded(r.URL.RawQuery, "query")...)
 	}
 	if v.headers != nil {
 		request.StateOf(r).Guards++
-		violations = append(violations, v.headers.check(v.headers.values(v.headers.headersOf(r)))...)
+		violations = append(violations, v.headers.checkFields(v.headers.headersOf(r))...)
 	}
-	if v.body != nil {
+	if v.cookies != nil {
+		request.StateOf(r).Guards++
+		violations = append(violations, v.cookies.checkFields(cookiesOf(r))...)
+	}
+	if v.body != nil || len(v.content) > 0 {
 		own, more, err := v.checkBody(r)
 		if err != nil {
 			return err
@@ -239,7 +172,10 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
-func (v *Validate) AdjustTraits(t *policy.Traits) { t.CacheSafe = v.Headers == nil }
+func (v *Validate) AdjustTraits(t *policy.Traits) {
+	t.CacheSafe = v.Headers == nil && v.Cookies == nil
+	t.Level = max(t.Level, v.level)
+}
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:
 //
@@ -247,14 +183,52 @@ func (v *Validate) AdjustTraits(t *policy.Traits) { t.CacheSafe = v.Headers == n
 //	    body     <schema>
 //	    query    <schema>
 //	    headers  <schema>
+//	    cookies  <schema>
+//	    content  <media type> [<schema>|body]
+//	    styles   <JSON>
 //	    max_body <size>
 //	    optional_body
+//	    openapi
 //	}
 //
 // Schemas are JSON, between backquotes for instance.
 func (v *Validate) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
 		"body": options.JSON(d, &v.Body), "query": options.JSON(d, &v.Query), "headers": options.JSON(d, &v.Headers), "max_body": options.Size(d, &v.MaxBody),
-		"optional_body": options.Flag(&v.OptionalBody),
-	})
+		"optional_body": options.Flag(&v.OptionalBody), "cookies": options.JSON(d, &v.Cookies), "openapi": options.Flag(&v.OpenAPI),
+		"content": func() error { return v.contentOption(d) },
+		"styles": func() error {
+			var data json.RawMessage
+			if err := options.JSON(d, &data)(); err != nil {
+				return err
+			}
+			if json.Unmarshal(data, &v.Styles) != nil {
+				return d.Err("styles must be a JSON object")
+			}
+			return nil
+		},
+	}, "content")
+}
+
+// contentOption reads one line of the option content. Without a schema, the body passes unread.
+func (v *Validate) contentOption(d *caddyfile.Dispenser) error {
+	if !d.NextArg() {
+		return d.ArgErr()
+	}
+	media, schema := d.Val(), json.RawMessage("true")
+	if d.NextArg() {
+		if schema = json.RawMessage(d.Val()); d.Val() == "body" {
+			schema = json.RawMessage(sameAsBody)
+		}
+	}
+	switch {
+	case !json.Valid(schema):
+		return d.Errf("%q is not JSON; write it between backquotes", schema)
+	case v.Content[media] != nil:
+		return d.Errf("content %s is given twice", media)
+	case v.Content == nil:
+		v.Content = map[string]json.RawMessage{}
+	}
+	v.Content[media] = schema
+	return nil
 }

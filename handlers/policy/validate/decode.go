@@ -1,0 +1,280 @@
+package validate
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// maxBrackets bounds the nesting in the name of a field, such as a[b][c].
+const maxBrackets = 32
+
+// decoder converts the fields of a request to a JSON object.
+type decoder struct {
+	*partSchema
+	data       []byte      // the result
+	violations []violation // of the serialization, without a look at the schema
+	empty      []string    // fields that are empty and may be
+
+	name     string // of the current field
+	asString bool   // prefer a string, where the current field has alternatives
+}
+
+// decode converts fields. asString selects declared properties for their second reading, and may be nil.
+func (s *partSchema) decode(fields map[string][]string, asString func(name string) bool) *decoder {
+	d := &decoder{partSchema: s}
+	members := make(object, len(fields))
+	begin := func(name string) *shape {
+		d.name, d.asString = name, asString != nil && asString(name)
+		return s.property(name)
+	}
+	trees, rest := s.group(fields)
+	for name, t := range trees {
+		members[name] = d.tree(t, begin(name))
+	}
+	for name, texts := range rest {
+		members[name] = d.field(texts, begin(name))
+	}
+	slices.SortFunc(d.violations, func(a, b violation) int {
+		return cmp.Or(strings.Compare(a.Field, b.Field), strings.Compare(a.Problem, b.Problem))
+	})
+	d.violations = slices.Compact(d.violations)
+	d.data, _ = json.Marshal(members) // numbers and raw values are valid
+	return d
+}
+
+func (d *decoder) reject(problem string) {
+	d.violations = append(d.violations, violation{resource.MemberField(d.part, d.name), problem})
+}
+
+// allowed removes the violations of fields that may be empty and are.
+func (d *decoder) allowed(violations []violation) []violation {
+	if violations = slices.DeleteFunc(violations, func(v violation) bool { return slices.Contains(d.empty, v.Field) }); len(violations) == 0 {
+		return nil
+	}
+	return violations
+}
+
+// tree is a value that is written as several fields.
+type tree struct {
+	texts    []string
+	children map[string]*tree
+}
+
+func (t *tree) child(key string) *tree {
+	if t.children == nil {
+		t.children = map[string]*tree{}
+	}
+	if t.children[key] == nil {
+		t.children[key] = &tree{}
+	}
+	return t.children[key]
+}
+
+// group collects the fields that belong to a deepObject or an exploded object, and returns the others.
+func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, rest map[string][]string) {
+	if len(s.styles) == 0 {
+		return nil, fields
+	}
+	var top tree
+	rest = maps.Clone(fields)
+	for key, texts := range fields {
+		name, brackets, nested := strings.Cut(key, "[")
+		if s.styles[name].Style != "deepObject" || nested && (s.properties[key] != nil || !strings.HasSuffix(key, "]")) {
+			continue
+		}
+		t := top.child(name)
+		if nested {
+			for _, key := range strings.SplitN(strings.TrimSuffix(brackets, "]"), "][", maxBrackets) {
+				t = t.child(key)
+			}
+		}
+		t.texts = append(t.texts, texts...)
+		delete(rest, key)
+	}
+	free := maps.Clone(rest) // fields that no property has declared
+	maps.DeleteFunc(free, func(key string, _ []string) bool { return s.properties[key] != nil })
+	var open []string // objects that take those
+	for name, style := range s.styles {
+		p := s.properties[name]
+		if !style.spreads(s.part) || !p.isObject() {
+			continue
+		}
+		members := p.names()
+		owns := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
+		present, direct := slices.ContainsFunc(members, owns), fields[name] != nil && !slices.Contains(members, name)
+		if direct && !present { // JSON in a form, or an alternative to the object
+			continue
+		}
+		if present || s.shape.requires(name) {
+			t := top.child(name)
+			if t.children = map[string]*tree{}; direct { // an empty object has no fields
+				t.texts = fields[name]
+			}
+			for _, key := range members {
+				if fields[key] != nil {
+					t.child(key).texts = fields[key]
+				}
+				if owns(key) {
+					delete(free, key)
+					delete(rest, key)
+				}
+			}
+		}
+		if p.has("additionalProperties") || p.has("patternProperties") || !p.has("properties") {
+			open = append(open, name)
+		}
+	}
+	for _, name := range open {
+		for key, texts := range free {
+			top.child(name).child(key).texts = texts
+			delete(rest, key)
+		}
+	}
+	return top.children, rest
+}
+
+// tree converts nested fields. Indexes and [] make an array if the schema allows one.
+func (d *decoder) tree(t *tree, s *shape) any {
+	switch {
+	case t.children == nil:
+		return d.values(t.texts, s)
+	case t.texts != nil:
+		d.reject("must not have both a value and members")
+		return nil
+	}
+	keys := slices.SortedFunc(maps.Keys(t.children), func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	if !s.is("array") || slices.ContainsFunc(keys, func(key string) bool { return strings.Trim(key, "0123456789") != "" }) {
+		members := make(object, len(keys))
+		for _, key := range keys {
+			members[key] = d.tree(t.children[key], s.property(key))
+		}
+		return members
+	}
+	list, items := []any{}, s.items()
+	for _, key := range keys {
+		child := t.children[key]
+		if key != "" || child.children != nil {
+			list = append(list, d.tree(child, items(len(list))))
+			continue
+		}
+		for _, text := range child.texts {
+			list = append(list, d.scalar(text, items(len(list))))
+		}
+	}
+	return list
+}
+
+// field converts the values of one field by its style.
+func (d *decoder) field(texts []string, s *shape) any {
+	style, ok := d.styles[d.name]
+	switch {
+	case !ok:
+		return d.values(texts, s)
+	case style.AllowEmpty && len(texts) == 1 && texts[0] == "":
+		d.empty = append(d.empty, resource.MemberField(d.part, d.name))
+		return ""
+	case style.Style == "json" && len(texts) == 1:
+		return d.json(texts[0])
+	case style.Style == "json":
+		d.reject("must be given once")
+		return nil
+	}
+	isObject := s.isObject() && !s.is("array")
+	var items []string
+	for _, text := range texts {
+		text, delimiter, problem := style.unwrap(d.part, d.name, text, isObject)
+		switch {
+		case problem != "":
+			d.reject(problem)
+			return nil
+		case delimiter == "" || !isObject && !s.is("array") || d.prefersString(s):
+			items = append(items, text)
+			isObject = false
+		case text != "":
+			for item := range strings.SplitSeq(text, delimiter) {
+				if d.part == "headers" {
+					item = strings.TrimSpace(item)
+				}
+				items = append(items, item)
+			}
+		}
+	}
+	if isObject {
+		return d.pairs(items, *style.Explode, s)
+	}
+	return d.values(items, s)
+}
+
+// pairs converts the items of an object: a=1 and b=2 if it is exploded, else a, 1, b and 2.
+func (d *decoder) pairs(items []string, exploded bool, s *shape) any {
+	t := &tree{children: map[string]*tree{}}
+	for len(items) > 0 {
+		key, value, ok := strings.Cut(items[0], "=")
+		if !exploded {
+			if key, ok = items[0], len(items) > 1; ok {
+				value, items = items[1], items[1:]
+			}
+		}
+		if !ok {
+			d.reject("must have a value for each name")
+			return nil
+		}
+		t.child(key).texts, items = append(t.child(key).texts, value), items[1:]
+	}
+	return d.tree(t, s)
+}
+
+func (d *decoder) prefersString(s *shape) bool { return d.asString && !s.fixed && s.is("string") }
+
+// values converts the values of a field that may be repeated.
+func (d *decoder) values(texts []string, s *shape) any {
+	hasScalar := slices.ContainsFunc(s.types, func(typ string) bool { return typ != "array" && typ != "null" })
+	if len(texts) == 1 && (!s.is("array") || d.asString && !s.fixed && hasScalar) {
+		return d.scalar(texts[0], s)
+	}
+	list, items := make([]any, len(texts)), s.items()
+	for i, text := range texts {
+		item := items(i)
+		if d.part == "body" && len(texts) == 1 && item.isObject() && strings.HasPrefix(strings.TrimSpace(text), "[") {
+			return d.json(text) // the whole array in one field
+		}
+		list[i] = d.scalar(text, item)
+	}
+	return list
+}
+
+// scalar converts a string to the schema's type, if possible. In a form, an object is JSON.
+func (d *decoder) scalar(text string, s *shape) any {
+	if d.prefersString(s) {
+		return text
+	}
+	if s.is("integer") || s.is("number") {
+		if _, err := strconv.ParseFloat(text, 64); err == nil && json.Valid([]byte(text)) {
+			return json.Number(text)
+		}
+	}
+	switch {
+	case s.is("boolean") && (text == "true" || text == "false"):
+		return text == "true"
+	case d.part == "body" && s.isObject() && strings.HasPrefix(strings.TrimSpace(text), "{") && json.Valid([]byte(text)):
+		return d.json(text)
+	}
+	return text
+}
+
+func (d *decoder) json(text string) any {
+	if !json.Valid([]byte(text)) {
+		d.reject("must be JSON")
+		return nil
+	}
+	if err := checkMembers(json.NewDecoder(strings.NewReader(text))); err != nil {
+		d.reject(err.Error())
+	}
+	return json.RawMessage(text)
+}

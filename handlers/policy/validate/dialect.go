@@ -1,0 +1,204 @@
+package validate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// maxTranslated bounds the subschemas of a translated schema. One definition can have several translations.
+const maxTranslated = 50_000
+
+// inPlace are the keywords whose subschemas apply to the same value as their parent.
+var inPlace = []string{"allOf", "anyOf", "oneOf", "then", "else", "dependentSchemas"}
+
+// translator rewrites OpenAPI's keywords nullable, readOnly and discriminator in plain JSON Schema.
+type translator struct {
+	root     any
+	defs     object
+	names    map[variant]string // in defs
+	closures map[string]closure
+	subtypes map[string]map[string]bool
+	count    int
+	err      error
+}
+
+// variant is a definition in the context of a reference to it.
+type variant struct {
+	ref      string
+	base     bool   // a subtype inherits from it, so it does not select a subtype again
+	readOnly string // the properties that other subschemas of the same value mark
+}
+
+// scope is what the translation of a subschema depends on.
+type scope struct {
+	owner    string // the reference to the definition that applies to the same value, or ""
+	base     bool
+	branch   bool // an alternative of the owner, not something that it always includes
+	readOnly []string
+}
+
+// translate returns a JSON Schema that accepts the requests that an OpenAPI schema accepts.
+func translate(root any) (any, error) {
+	t := &translator{root: root, defs: object{}, names: map[variant]string{}, closures: map[string]closure{}, subtypes: map[string]map[string]bool{}}
+	translated := t.schema(root, scope{owner: "#"})
+	if node, ok := translated.(object); ok && len(t.defs) > 0 {
+		node["$defs"] = t.defs
+	}
+	return translated, t.err
+}
+
+func (t *translator) schema(schema any, in scope) any {
+	from, ok := schema.(object)
+	if t.count++; t.count > maxTranslated {
+		t.err = cmp.Or(t.err, errors.New("has too many combinations of readOnly properties and references"))
+	}
+	if !ok || t.err != nil {
+		return schema
+	}
+	in.readOnly = slices.Concat(in.readOnly, t.readOnlyOf(from))
+	base := in.base
+	in.base = false
+	to := object{}
+	for _, keyword := range slices.Sorted(maps.Keys(from)) {
+		value, inner := from[keyword], scope{}
+		if slices.Contains(inPlace, keyword) {
+			inner = in
+			inner.branch = in.branch || keyword != "allOf"
+		}
+		switch {
+		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator":
+		case (keyword == "oneOf" || keyword == "anyOf") && (base || from["discriminator"] != nil) && keyword == alternativesKeyword(from):
+		case keyword == "$dynamicRef", keyword == "$recursiveRef":
+			t.err = cmp.Or(t.err, fmt.Errorf("cannot have %s with openapi: true; use $ref", keyword))
+		case keyword == "$ref":
+			ref, _ := value.(string)
+			if ref != in.owner && (in.branch || !t.closureOf(ref).refs[in.owner]) { // a schema that includes itself adds nothing
+				to[keyword] = t.reference(ref, t.subtypesOf(ref)[in.owner], in.readOnly)
+			}
+		case keyword == "$id", keyword == "$anchor", keyword == "$dynamicAnchor": // references are rewritten
+		case keyword == "required":
+			to[keyword] = slices.DeleteFunc(slices.Clone(listOf(value)), func(name any) bool { return slices.Contains(in.readOnly, fmt.Sprint(name)) })
+		case slices.Contains(mapKeywords, keyword):
+			members := object{}
+			for _, name := range slices.Sorted(maps.Keys(objectOf(value))) {
+				members[name] = t.schema(objectOf(value)[name], inner)
+			}
+			to[keyword] = members
+		case slices.Contains(schemaKeywords, keyword) && listOf(value) != nil:
+			to[keyword] = t.list(listOf(value), inner)
+		case slices.Contains(schemaKeywords, keyword):
+			to[keyword] = t.schema(value, inner)
+		default:
+			to[keyword] = value
+		}
+	}
+	if from["discriminator"] != nil && !base {
+		to["allOf"] = append(listOf(to["allOf"]), t.discriminate(from, in))
+	}
+	if from["nullable"] == true {
+		allowNull(to)
+	}
+	return to
+}
+
+func (t *translator) list(schemas []any, in scope) []any {
+	list := make([]any, len(schemas))
+	for i, schema := range schemas {
+		list[i] = t.schema(schema, in)
+	}
+	return list
+}
+
+// reference translates the target of a reference, and returns the reference to the result.
+func (t *translator) reference(ref string, base bool, readOnly []string) string {
+	target := resolve(t.root, ref)
+	if target == nil {
+		t.err = cmp.Or(t.err, fmt.Errorf("refers to %s; with openapi: true, a reference must be a JSON pointer such as #/$defs/name", ref))
+		return ""
+	}
+	if len(readOnly) > 0 { // only names that make a difference need another variant
+		own, s := t.readOnlyOf(objectOf(target)), newShape(t.root, target)
+		readOnly = slices.DeleteFunc(slices.Clone(readOnly), func(name string) bool { return slices.Contains(own, name) || !s.requires(name) })
+	}
+	slices.Sort(readOnly)
+	readOnly = slices.Compact(readOnly)
+	key := variant{ref, base, strings.Join(readOnly, "\x00")}
+	name, ok := t.names[key]
+	if !ok {
+		name = strconv.Itoa(len(t.names))
+		t.names[key] = name
+		t.defs[name] = t.schema(target, scope{owner: ref, base: base, readOnly: readOnly})
+	}
+	return "#/$defs/" + name
+}
+
+// closure is a schema with those that it includes through $ref and allOf. All of them apply to a value.
+type closure struct {
+	nodes []object
+	refs  map[string]bool
+}
+
+func (t *translator) closure(schema any) closure {
+	c := closure{refs: map[string]bool{}}
+	for queue := []any{schema}; len(queue) > 0; queue = queue[1:] {
+		node := objectOf(queue[0])
+		c.nodes = append(c.nodes, node)
+		if ref, ok := node["$ref"].(string); ok && !c.refs[ref] {
+			c.refs[ref] = true
+			queue = append(queue, resolve(t.root, ref))
+		}
+		queue = append(queue, listOf(node["allOf"])...)
+	}
+	return c
+}
+
+// closureOf returns the closure of the target of a reference, which includes that reference.
+func (t *translator) closureOf(ref string) closure {
+	c, ok := t.closures[ref]
+	if !ok {
+		c = t.closure(object{"$ref": ref})
+		t.closures[ref] = c
+	}
+	return c
+}
+
+// readOnlyOf returns the properties that a schema marks as readOnly. A request need not have them.
+func (t *translator) readOnlyOf(schema object) (names []string) {
+	for _, node := range t.closure(schema).nodes {
+		for name, property := range objectOf(node["properties"]) {
+			if slices.ContainsFunc(t.closure(property).nodes, func(node object) bool { return node["readOnly"] == true }) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// allowNull changes a schema so that it also accepts null.
+func allowNull(schema object) {
+	if types := stringsOf(schema["type"]); types != nil && !slices.Contains(types, "null") {
+		list := []any{"null"}
+		for _, typ := range slices.Backward(types) {
+			list = slices.Insert(list, 0, any(typ))
+		}
+		schema["type"] = list
+	}
+	if values := listOf(schema["enum"]); values != nil && !slices.ContainsFunc(values, func(v any) bool { return v == nil }) {
+		schema["enum"] = append(slices.Clip(values), nil)
+	}
+	others := object{}
+	for _, keyword := range []string{"$ref", "allOf", "anyOf", "oneOf", "not", "const", "if", "then", "else"} {
+		if value, ok := schema[keyword]; ok {
+			others[keyword] = value
+			delete(schema, keyword)
+		}
+	}
+	if len(others) > 0 {
+		schema["if"], schema["else"] = object{"type": "null"}, others
+	}
+}

@@ -1,0 +1,137 @@
+package validate
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// alternativesKeyword returns the keyword that lists the subtypes of a schema.
+func alternativesKeyword(schema object) string {
+	if schema["oneOf"] != nil {
+		return "oneOf"
+	}
+	return "anyOf"
+}
+
+// mappingOf returns the references of a discriminator by the values that select them. A plain name stands for an entry of $defs.
+func mappingOf(schema object) map[string]string {
+	mapping := map[string]string{}
+	for value, target := range objectOf(objectOf(schema["discriminator"])["mapping"]) {
+		ref, _ := target.(string)
+		if !strings.HasPrefix(ref, "#") {
+			ref = "#/$defs/" + url.PathEscape(ref)
+		}
+		mapping[value] = ref
+	}
+	return mapping
+}
+
+// subtypesOf returns the subtypes of a definition, and the definitions that they include. If one of them refers back to
+// the definition, it inherits from it.
+func (t *translator) subtypesOf(ref string) map[string]bool {
+	if found, ok := t.subtypes[ref]; ok {
+		return found
+	}
+	schema := objectOf(resolve(t.root, ref))
+	subtypes := slices.Collect(maps.Values(mappingOf(schema)))
+	for _, each := range listOf(schema[alternativesKeyword(schema)]) {
+		subtypes = slices.AppendSeq(subtypes, maps.Keys(t.closure(each).refs))
+	}
+	found := map[string]bool{}
+	for _, subtype := range subtypes {
+		for included := range t.closureOf(subtype).refs {
+			found[included] = found[included] || included != ref && t.closureOf(included).refs[ref]
+		}
+	}
+	t.subtypes[ref] = found
+	return found
+}
+
+// discriminate returns a schema that validates an object against the subtype that its discriminator property names.
+func (t *translator) discriminate(from object, in scope) any {
+	property, _ := objectOf(from["discriminator"])["propertyName"].(string)
+	if property == "" {
+		t.err = cmp.Or(t.err, errors.New("has a discriminator without propertyName"))
+		return true
+	}
+	mapping := mappingOf(from)
+	selected := map[string][]any{} // by value
+	for _, value := range slices.Sorted(maps.Keys(mapping)) {
+		selected[value] = []any{true} // for a base type that names itself
+		if mapping[value] != in.owner {
+			selected[value] = []any{object{"$ref": t.reference(mapping[value], false, in.readOnly)}}
+		}
+	}
+	alternatives := listOf(from[alternativesKeyword(from)])
+	in.branch = true
+	translated := t.list(alternatives, in)
+	var unnamed []any
+	for i, alternative := range alternatives {
+		name := "alternative" + strconv.Itoa(len(t.defs)) // it is used more than once
+		t.defs[name], translated[i] = translated[i], object{"$ref": "#/$defs/" + name}
+		values := t.valuesOf(alternative, property)
+		if values == nil {
+			unnamed = append(unnamed, translated[i])
+		}
+		for _, value := range values {
+			if mapping[value] == "" {
+				selected[value] = append(selected[value], translated[i])
+			}
+		}
+	}
+	having := func(values ...any) object {
+		return object{"type": "object", "required": []any{property}, "properties": object{property: object{"enum": values}}}
+	}
+	var known []any
+	cases := []any{true}
+	for _, value := range slices.Sorted(maps.Keys(selected)) {
+		known = append(known, value)
+		cases = append(cases, object{"if": having(value), "then": anyOf(selected[value])})
+	}
+	switch {
+	case alternatives == nil: // subtypes inherit with allOf, and not all of them need to be listed
+	case known == nil:
+		cases = append(cases, anyOf(translated))
+	default:
+		// An unknown value leaves the alternatives that no value selects. Without the property, any of them will do.
+		unknown := any(having(known...))
+		if unnamed != nil {
+			unknown = anyOf(append(unnamed, unknown))
+		}
+		named := object{"type": "object", "required": []any{property}, "properties": object{property: object{"type": "string"}}}
+		cases = append(cases, object{"if": named, "then": unknown, "else": anyOf(translated)})
+	}
+	return object{"allOf": cases}
+}
+
+func anyOf(schemas []any) any {
+	if len(schemas) == 1 {
+		return schemas[0]
+	}
+	return object{"anyOf": schemas}
+}
+
+// valuesOf returns the values that select an alternative without a mapping: the name of its definition. Many
+// descriptions rely on the const or enum of the property instead, so those count if they exclude the name.
+func (t *translator) valuesOf(alternative any, property string) (values []string) {
+	for _, node := range t.closure(alternative).nodes {
+		for _, schema := range t.closure(objectOf(node["properties"])[property]).nodes {
+			listed := append(stringsOf(schema["enum"]), stringsOf(schema["const"])...)
+			if listed != nil && (values == nil || len(listed) < len(values)) {
+				values = listed
+			}
+		}
+	}
+	ref, ok := objectOf(alternative)["$ref"].(string)
+	name, _ := url.PathUnescape(ref)
+	name = pointerEscapes.Replace(name)
+	if name = name[strings.LastIndexByte(name, '/')+1:]; ok && (values == nil || slices.Contains(values, name)) {
+		return []string{name}
+	}
+	return values
+}

@@ -1,0 +1,83 @@
+package validate
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"mime/multipart"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// The media types of forms.
+const (
+	urlEncoded    = "application/x-www-form-urlencoded"
+	multipartForm = "multipart/form-data"
+)
+
+// maxParts bounds the parts of a multipart body.
+const maxParts = 10_000
+
+func isForm(media string) bool { return media == urlEncoded || media == multipartForm }
+
+// checkEncoded checks a query or a URL-encoded form.
+func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation) {
+	fields, err := url.ParseQuery(encoded)
+	if err != nil {
+		violations = append(violations, violation{s.part, "must be a valid " + noun})
+	}
+	if plain, err := url.QueryUnescape(encoded); err == nil && !utf8.ValidString(plain) {
+		violations = append(violations, violation{s.part, "must be valid UTF-8"})
+	}
+	return append(violations, s.checkFields(fields)...)
+}
+
+// checkMultipart checks a multipart form. The schema, not the client, decides which fields are files: their value is
+// the name of the file. Otherwise a client could hide a value from the check by giving it a file name.
+func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
+	invalid := []violation{{s.part, "must be a valid multipart form"}}
+	fields := map[string][]string{}
+	reader := multipart.NewReader(bytes.NewReader(body), boundary)
+	for range maxParts + 1 {
+		part, err := reader.NextRawPart()
+		if err == io.EOF { //nolint:errorlint // a truncated body gives a wrapped io.EOF
+			return s.checkFields(fields)
+		}
+		if err != nil || part.FormName() == "" || len(part.Header["Content-Disposition"]) != 1 {
+			return invalid
+		}
+		name := part.FormName()
+		switch strings.ToLower(strings.Join(part.Header["Content-Transfer-Encoding"], ",")) {
+		case "", "binary", "8bit", "7bit":
+		default: // some upstreams decode it, others do not
+			return []violation{{resource.MemberField(s.part, name), "must not have a Content-Transfer-Encoding"}}
+		}
+		if s.isFile(name) {
+			fields[name] = append(fields[name], cmp.Or(part.FileName(), name))
+			continue
+		}
+		value, err := io.ReadAll(part)
+		if err != nil {
+			return invalid
+		}
+		if part.FileName() == "" && !utf8.Valid(value) {
+			return []violation{{resource.MemberField(s.part, name), "must be valid UTF-8"}}
+		}
+		fields[name] = append(fields[name], string(value))
+	}
+	return []violation{{s.part, fmt.Sprintf("must have at most %d parts", maxParts)}}
+}
+
+// isFile reports whether the schema takes a field for binary data, or says nothing about it.
+func (s *partSchema) isFile(name string) bool {
+	p := s.property(name)
+	if p.is("array") {
+		p = p.items()(0)
+	}
+	return p.file || !slices.ContainsFunc(p.nodes, func(node object) bool { return len(node) > 0 })
+}

@@ -1,0 +1,127 @@
+package validate
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// partSchema is the schema of a part of requests.
+type partSchema struct {
+	part       string
+	schema     *resource.RequestSchema
+	shape      *shape
+	properties map[string]*shape        // those that the schema declares
+	styles     map[string]serialization // by property, with their defaults filled in
+	spellings  map[string][]string      // of property names, by their lowercase form
+}
+
+// newPartSchema compiles the schema of an option. It returns nil if there is no schema.
+func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*partSchema, error) {
+	if len(schema) == 0 {
+		return nil, nil
+	}
+	if string(schema) == "null" {
+		schema = json.RawMessage("true")
+	}
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, schema); err != nil || compact.Len() > resource.MaxSchemaSize {
+		return nil, resource.Invalid(option, "", "must be JSON of at most %d bytes", resource.MaxSchemaSize)
+	}
+	schema = compact.Bytes()
+	compiled, err := resource.NewRequestSchema(schema, openAPI) // as written, so that errors name the right place
+	if err != nil {
+		return nil, schemaError(option, schema, openAPI, err)
+	}
+	var root any
+	dec := json.NewDecoder(bytes.NewReader(schema))
+	dec.UseNumber()
+	_ = dec.Decode(&root) // it has compiled
+	if openAPI {
+		if root, err = translate(root); err != nil {
+			return nil, errors.New(option + " " + err.Error())
+		}
+		translated, _ := resource.PlainJSON(root) // it comes from JSON
+		if compiled, err = resource.NewRequestSchema(translated, true); err != nil {
+			return nil, schemaError(option, translated, true, err)
+		}
+	}
+	s := &partSchema{part: part, schema: compiled, shape: newShape(root, root), properties: map[string]*shape{}, styles: map[string]serialization{}}
+	for _, name := range s.shape.names() {
+		s.properties[name] = s.shape.property(name)
+	}
+	if part == "headers" || part == "path" {
+		s.spellings = spellingsOf(schema)
+	}
+	return s, nil
+}
+
+// schemaError words the first error of a schema for an option.
+func schemaError(option string, schema json.RawMessage, openAPI bool, err error) error {
+	fields := resource.FieldErrors(err)
+	if len(fields) == 0 {
+		return err
+	}
+	text := option + strings.TrimPrefix(fields[0].Error(), "schema")
+	if !openAPI {
+		if _, err := resource.NewRequestSchema(schema, true); err == nil {
+			text += "; ECMAScript patterns need openapi: true"
+		}
+	}
+	return errors.New(text)
+}
+
+// violation is a validation error in one field of a request.
+type violation struct {
+	Field   string `json:"field"`
+	Problem string `json:"problem"`
+}
+
+// check returns the violations of the schema.
+func (s *partSchema) check(data []byte) []violation {
+	var all []violation
+	err := s.schema.Check(data)
+	for _, fe := range resource.FieldErrors(err) {
+		all = append(all, violation{s.part + strings.TrimPrefix(fe.Field, "data"), fe.Problem})
+	}
+	if err != nil && all == nil {
+		all = append(all, violation{s.part, "cannot be checked"})
+	}
+	return all
+}
+
+// checkFields checks values that arrive as strings. Where alternatives allow both, a value such as 5 is a number first,
+// and a string if the number does not match.
+func (s *partSchema) checkFields(fields map[string][]string) []violation {
+	first := s.decode(fields, nil)
+	if first.violations != nil {
+		return first.violations
+	}
+	violations := first.allowed(s.check(first.data))
+	if violations == nil {
+		return nil
+	}
+	second := s.decode(fields, func(name string) bool {
+		field := resource.MemberField(s.part, name)
+		return slices.ContainsFunc(violations, func(v violation) bool {
+			rest, ok := strings.CutPrefix(v.Field, field)
+			return v.Field == s.part || ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
+		})
+	})
+	if second.violations == nil && !bytes.Equal(first.data, second.data) && second.allowed(s.check(second.data)) == nil {
+		return nil
+	}
+	return violations
+}
+
+// property returns the shape of a field.
+func (s *partSchema) property(name string) *shape {
+	if p, ok := s.properties[name]; ok {
+		return p
+	}
+	return s.shape.property(name)
+}

@@ -1,0 +1,184 @@
+package validate
+
+import (
+	"encoding/json"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// object is a JSON object.
+type object = map[string]any
+
+// shape is what a schema says about the type of a value, also through references and alternatives. Values that arrive
+// as strings are converted by it before they are validated.
+type shape struct {
+	root  any      // the schema that references point into
+	nodes []object // the subschemas that can apply to the value
+	types []string
+	fixed bool // the schema names the types itself, so there are no alternatives to try
+	file  bool // the value is binary
+}
+
+// newShape returns the shape of a value to which some subschemas of root can apply.
+func newShape(root any, schemas ...any) *shape {
+	s := &shape{root: root}
+	seen := map[string]bool{}
+	var add func(schema any)
+	add = func(schema any) {
+		node, ok := schema.(object)
+		if !ok {
+			return
+		}
+		s.nodes = append(s.nodes, node)
+		if ref, ok := node["$ref"].(string); ok && !seen[ref] {
+			seen[ref] = true
+			add(resolve(root, ref))
+		}
+		for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
+			for _, each := range listOf(node[keyword]) {
+				add(each)
+			}
+		}
+		add(node["then"])
+		add(node["else"])
+	}
+	for _, schema := range schemas {
+		add(schema)
+	}
+	for i, node := range s.nodes {
+		s.file = s.file || node["format"] == "binary" || node["contentMediaType"] != nil && node["contentEncoding"] == nil
+		if !s.fixed {
+			s.types = append(s.types, typesOf(node)...)
+		}
+		s.fixed = s.fixed || i == 0 && len(schemas) == 1 && node["type"] != nil
+	}
+	slices.Sort(s.types)
+	s.types = slices.Compact(s.types)
+	return s
+}
+
+// typesOf returns the types that a schema names, or else those of the values that it lists.
+func typesOf(node object) (types []string) {
+	if node["type"] != nil {
+		return stringsOf(node["type"])
+	}
+	for _, value := range append(slices.Clip(listOf(node["enum"])), node["const"]) {
+		switch value.(type) {
+		case json.Number:
+			types = append(types, "number")
+		case bool:
+			types = append(types, "boolean")
+		case string:
+			types = append(types, "string")
+		}
+	}
+	return types
+}
+
+func (s *shape) is(typ string) bool { return slices.Contains(s.types, typ) }
+
+// isObject is also true for a schema that has properties and no type.
+func (s *shape) isObject() bool { return s.is("object") || s.types == nil && s.has("properties") }
+
+func (s *shape) has(keyword string) bool {
+	return slices.ContainsFunc(s.nodes, func(node object) bool { return node[keyword] != nil && node[keyword] != false })
+}
+
+// names returns the declared properties.
+func (s *shape) names() (names []string) {
+	for _, node := range s.nodes {
+		names = slices.AppendSeq(names, maps.Keys(objectOf(node["properties"])))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (s *shape) requires(name string) bool {
+	return slices.ContainsFunc(s.nodes, func(node object) bool { return slices.Contains(listOf(node["required"]), any(name)) })
+}
+
+// property returns the shape of a member of an object.
+func (s *shape) property(name string) *shape {
+	var declared, others []any
+	for _, node := range s.nodes {
+		if schema, ok := objectOf(node["properties"])[name]; ok {
+			declared = append(declared, schema)
+			continue
+		}
+		patterns := objectOf(node["patternProperties"])
+		others = slices.AppendSeq(others, maps.Values(patterns))
+		if node["additionalProperties"] != nil || patterns != nil {
+			others = append(others, node["additionalProperties"])
+		}
+	}
+	if declared == nil {
+		return newShape(s.root, others...)
+	}
+	return newShape(s.root, declared...)
+}
+
+// items returns a function that gives the shape of each item of an array.
+func (s *shape) items() func(index int) *shape {
+	var rest []any
+	var prefixes [][]any
+	for _, node := range s.nodes {
+		if node["items"] != nil {
+			rest = append(rest, node["items"])
+		}
+		for i, schema := range listOf(node["prefixItems"]) {
+			if i == len(prefixes) {
+				prefixes = append(prefixes, nil)
+			}
+			prefixes[i] = append(prefixes[i], schema)
+		}
+	}
+	others := newShape(s.root, rest...)
+	return func(index int) *shape {
+		if index < len(prefixes) {
+			return newShape(s.root, prefixes[index]...)
+		}
+		return others
+	}
+}
+
+// resolve returns the subschema that a reference such as #/$defs/id points to, or nil.
+func resolve(root any, ref string) any {
+	pointer, ok := strings.CutPrefix(ref, "#")
+	pointer, err := url.PathUnescape(pointer)
+	if !ok || err != nil || pointer != "" && pointer[0] != '/' {
+		return nil
+	}
+	for _, token := range strings.Split(pointer, "/")[1:] {
+		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(listOf(root)) {
+			root = listOf(root)[i]
+		} else {
+			root = objectOf(root)[pointerEscapes.Replace(token)]
+		}
+	}
+	return root
+}
+
+var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
+
+func objectOf(value any) object {
+	members, _ := value.(object)
+	return members
+}
+
+func listOf(value any) []any {
+	list, _ := value.([]any)
+	return list
+}
+
+// stringsOf returns a string, or the strings in a list.
+func stringsOf(value any) (all []string) {
+	for _, each := range append(slices.Clip(listOf(value)), value) {
+		if text, ok := each.(string); ok {
+			all = append(all, text)
+		}
+	}
+	return all
+}

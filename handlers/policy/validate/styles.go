@@ -1,0 +1,117 @@
+package validate
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// serialization says how a parameter or form field is written. It is an entry of the option styles.
+type serialization struct {
+	// One of OpenAPI's styles, `tabDelimited` or `json`. Default: `simple` for the path and headers, else `form`.
+	Style string `json:"style,omitempty"`
+
+	// Whether each item or property is a value of its own. Default: true for `form`, else false.
+	Explode *bool `json:"explode,omitempty"`
+
+	// Accept an empty value, whatever the schema says. Default: false.
+	AllowEmpty bool `json:"allow_empty,omitempty"`
+}
+
+// stylesOf has the styles of each part, the default first.
+var stylesOf = map[string][]string{
+	"path":    {"simple", "label", "matrix", "spaceDelimited", "pipeDelimited", "tabDelimited", "json"},
+	"headers": {"simple", "spaceDelimited", "pipeDelimited", "tabDelimited", "json"},
+	"cookies": {"form", "json"},
+	"query":   {"form", "spaceDelimited", "pipeDelimited", "tabDelimited", "deepObject", "json"},
+	"body":    {"form", "spaceDelimited", "pipeDelimited", "tabDelimited", "deepObject", "json"},
+}
+
+var delimiters = map[string]string{"spaceDelimited": " ", "pipeDelimited": "|", "tabDelimited": "\t"}
+
+// provisionStyles hands the option styles to the schemas of its fields.
+func (v *Validate) provisionStyles() error {
+	parts := map[string][]*partSchema{"path": {v.path}, "headers": {v.headers}, "cookies": {v.cookies}, "query": {v.query}}
+	for media, s := range v.content {
+		if !isJSON(media) {
+			parts["body"] = append(parts["body"], s)
+		}
+	}
+	var errs []error
+	for _, field := range slices.Sorted(maps.Keys(v.Styles)) {
+		option, style := resource.MemberField("styles", field), serialization{}
+		if decodeStrict(v.Styles[field], &style) != nil {
+			errs = append(errs, errors.New(option+" must be an object with style (a string), explode and allow_empty (true or false), or some of them"))
+			continue
+		}
+		part, name, _ := strings.Cut(field, ".")
+		known := stylesOf[part]
+		if known == nil {
+			errs = append(errs, errors.New(option+" must begin with query, headers, cookies, path or body, as in query.ids"))
+			continue
+		}
+		if style.Style = cmp.Or(style.Style, known[0]); !slices.Contains(known, style.Style) {
+			errs = append(errs, errors.New(option+".style is not a style of the "+part+resource.Hint(style.Style, "the styles are", known)))
+			continue
+		}
+		style.Explode = cmp.Or(style.Explode, new(style.Style == "form"))
+		used := false
+		for _, s := range parts[part] {
+			used = s != nil && s.setStyle(name, style) || used
+		}
+		if !used {
+			errs = append(errs, errors.New(option+" names no property of "+strings.Replace(part, "body", "a form in content", 1)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// setStyle reports whether the schema declares the property.
+func (s *partSchema) setStyle(name string, style serialization) (declared bool) {
+	names := []string{name}
+	if s.part == "headers" {
+		names = s.spellings[strings.ToLower(name)]
+	}
+	for _, name := range names {
+		if s.properties[name] != nil {
+			s.styles[name], declared = style, true
+		}
+	}
+	return declared
+}
+
+// spreads reports whether the style writes each property of an object as a field of its own.
+func (st serialization) spreads(part string) bool {
+	return part != "path" && part != "headers" && st.Style != "json" && st.Style != "deepObject" && *st.Explode
+}
+
+// unwrap removes the prefix of the styles label and matrix, and returns the delimiter of items.
+func (st serialization) unwrap(part, name, text string, isObject bool) (rest, delimiter, problem string) {
+	prefix := ""
+	delimiter = cmp.Or(delimiters[st.Style], ",")
+	switch {
+	case st.Style == "label" && *st.Explode:
+		prefix, delimiter = ".", "."
+	case st.Style == "label":
+		prefix = "."
+	case st.Style == "matrix" && *st.Explode && isObject:
+		prefix, delimiter = ";", ";"
+	case st.Style == "matrix" && text == ";"+name:
+		prefix = text
+	case st.Style == "matrix":
+		if prefix = ";" + name + "="; *st.Explode {
+			delimiter = prefix
+		}
+	case st.spreads(part):
+		delimiter = ""
+	}
+	rest, ok := strings.CutPrefix(text, prefix)
+	if !ok {
+		problem = "must begin with " + prefix
+	}
+	return rest, delimiter, problem
+}

@@ -1,0 +1,332 @@
+package validate
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// load provisions the policy with options in YAML.
+func load(options string) (*Validate, policy.Traits, error) {
+	data, err := manifest.JSON([]byte(options))
+	if err != nil {
+		return nil, policy.Traits{}, err
+	}
+	handler, traits, err := Spec().Decode(new(policy.Env), data)
+	if err != nil {
+		return nil, traits, err
+	}
+	return handler.(*Validate), traits, handler.(*Validate).Provision(caddy.Context{})
+}
+
+func mustLoad(t *testing.T, options string) *Validate {
+	t.Helper()
+	v, _, err := load(options)
+	if err != nil {
+		t.Fatalf("%s: %v", options, err)
+	}
+	return v
+}
+
+// send returns "" if a request reaches the upstream with its body, and else the status and the violations.
+func send(t *testing.T, v *Validate, method, target, body string, header ...string) string {
+	t.Helper()
+	r, w := httptest.NewRequest(method, target, strings.NewReader(body)), httptest.NewRecorder()
+	for pair := range slices.Chunk(header, 2) {
+		r.Header.Add(pair[0], pair[1])
+	}
+	err := v.ServeHTTP(w, caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, nil), caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
+		if got, _ := io.ReadAll(r.Body); string(got) != body {
+			t.Errorf("the upstream got %q, not %q", got, body)
+		}
+		return nil
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w.Code == http.StatusOK {
+		return ""
+	}
+	var problem struct{ Errors []violation }
+	if err := json.Unmarshal(w.Body.Bytes(), &problem); err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprint(w.Code, " ", problem.Errors)
+}
+
+// expect checks a result of send: want is a part of it, or "" for a request that passes.
+func expect(t *testing.T, what, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) || want == "" && got != "" {
+		t.Errorf("%.200s: got %q, want %q", what, got, want)
+	}
+}
+
+func TestQuery(t *testing.T) {
+	for options, queries := range map[string]map[string]string{
+		`query: {$defs: {n: {type: integer}}, allOf: [{properties: {a: {$ref: "#/$defs/n"}, b: {anyOf: [{type: boolean}, {type: "null"}]}, c: {items: {enum: [1, 2]}, type: array}}}]}`: {
+			"a=1&b=true&c=1&c=2": "", "a=x": "query.a must be an integer", "b=1": "query.b must be", "c=3": "query.c[0] must be one of",
+		},
+		`query: {additionalProperties: {type: integer}, properties: {s: {}}}`: {"a=1&s=x": "", "a=x": "query.a must be an integer"},
+		// Alternatives get a second reading as strings, each field on its own. A list of types does not.
+		`query: {$defs: {n: {anyOf: [{type: integer, maximum: 9}, {type: string, pattern: "^5"}]}}, properties: {a: {$ref: "#/$defs/n"}, b: {$ref: "#/$defs/n"}, c: {type: [integer, string], maximum: 9}}}`: {
+			"a=1&b=50": "", "a=60": "query.a must match", "c=50": "query.c must be at most 9",
+		},
+		`{query: {required: [a], properties: {a: {type: boolean}, b: {type: boolean}}}, styles: {query.a: {allow_empty: true}}}`: {
+			"a=": "", "a": "", "": "query.a is required", "a=x": "query.a must be", "a=&b=": "query.b must be", "a=&a=x": "query.a must be",
+		},
+		`{query: {required: [p], properties: {id: {}, p: {properties: {page: {type: integer}}}, o: {required: [size], properties: {id: {}, size: {type: integer}, x: {}}}}}, styles: {query.p: {}, query.o: {}}}`: {
+			"": "", "page=1&id=1": "", "page=x": "query.p.page must be an integer", "x=1": "query.o.size is required", "p=1&page=x": "query.p must not have both",
+		},
+		`{query: {properties: {f: {properties: {ids: {type: array, items: {type: integer}}, to: {properties: {n: {type: integer}}}}}}}, styles: {query.f: {style: deepObject}}}`: {
+			"f[ids][]=1&f[ids][]=2&f[to][n]=1": "", "f[ids][0]=1&f[ids][10]=x&f[ids][9]=1": "query.f.ids[2] must be an integer", "f[to][n]=x": "query.f.to.n must be",
+			"f[to][n]=1&f[to][n]=2": "query.f.to.n must be", "f[to]=1&f[to][n]=2": "both a value and members", "f" + strings.Repeat("[a]", 100_000) + "=1": "",
+		},
+		`{query: {properties: {j: {required: [a]}}}, styles: {query.j: {style: json}}}`: {
+			`j={"a":1}`: "", `j={}`: "query.j.a is required", `j={`: "query.j must be JSON", `j={"a":1,"a":2}`: "twice", `j={"a":1}&j={}`: "must be given once",
+		},
+	} {
+		v := mustLoad(t, options)
+		for query, want := range queries {
+			expect(t, options+" "+query, send(t, v, "GET", "/?"+query, ""), want)
+		}
+	}
+}
+
+// serialize writes a list, or the names and values of an object, as the specification of a style says.
+func serialize(style string, explode, isObject bool, items []string) url.Values {
+	joined := items
+	if explode && isObject {
+		joined = nil
+		for pair := range slices.Chunk(items, 2) {
+			joined = append(joined, pair[0]+"="+pair[1])
+		}
+	}
+	var text string
+	switch {
+	case style == "deepObject" || style == "form" && explode && isObject:
+		fields := url.Values{}
+		for pair := range slices.Chunk(items, 2) {
+			if style == "deepObject" {
+				fields.Set("v["+pair[0]+"]", pair[1])
+			} else {
+				fields.Set(pair[0], pair[1])
+			}
+		}
+		return fields
+	case style == "form" && explode:
+		return url.Values{"v": items}
+	case style == "label" && explode:
+		text = "." + strings.Join(joined, ".")
+	case style == "matrix" && explode && isObject:
+		text = ";" + strings.Join(joined, ";")
+	case style == "matrix" && explode:
+		text = ";v=" + strings.Join(joined, ";v=")
+	default:
+		delimiter := map[string]string{"form": ",", "simple": ",", "label": ",", "matrix": ",", "spaceDelimited": " ", "pipeDelimited": "|", "tabDelimited": "\t"}
+		text = map[string]string{"label": ".", "matrix": ";v="}[style] + strings.Join(joined, delimiter[style])
+	}
+	return url.Values{"v": {text}}
+}
+
+// Every style decodes to the value that was serialized.
+func TestStylesRoundTrip(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, part := range []string{"query", "path", "headers", "cookies"} {
+		for _, style := range stylesOf[part] {
+			for i := range 20 {
+				explode, isObject := i%2 == 0, i%4 < 2 || style == "deepObject"
+				if style == "json" || explode && strings.HasSuffix(style, "Delimited") {
+					continue
+				}
+				schema, list, members, items := `{type: array, items: {type: integer}}`, []int{}, map[string]int{}, []string(nil)
+				for n := range 1 + random.IntN(4) {
+					value := random.IntN(200) - 100
+					list, members[fmt.Sprint("k", n)] = append(list, value), value
+					if isObject {
+						items = append(items, fmt.Sprint("k", n))
+					}
+					items = append(items, fmt.Sprint(value))
+				}
+				want, _ := json.Marshal(object{"v": list})
+				if isObject {
+					schema = `{type: object, additionalProperties: {type: integer}}`
+					want, _ = json.Marshal(object{"v": members})
+				}
+				v := mustLoad(t, fmt.Sprintf(`{%s: {properties: {v: %s}}, styles: {%[1]s.v: {style: %[3]s, explode: %t}}}`, part, schema, style, explode))
+				fields := serialize(style, explode, isObject, items)
+				s := map[string]*partSchema{"query": v.query, "path": v.path, "headers": v.headers, "cookies": v.cookies}[part]
+				if got := s.decode(fields, nil); !bytes.Equal(got.data, want) || got.violations != nil {
+					t.Errorf("%s, %s, explode %t, %v: got %s %v, want %s", part, style, explode, fields, got.data, got.violations, want)
+				}
+			}
+		}
+	}
+}
+
+func TestHeadersAndCookies(t *testing.T) {
+	v := mustLoad(t, `{headers: {properties: {X-IDs: {type: array, items: {type: integer}}}}, styles: {headers.x-ids: {}},
+		cookies: {required: [n], properties: {n: {type: integer}, s: {maxLength: 3}}}}`)
+	expect(t, "valid", send(t, v, "GET", "/", "", "X-Ids", "1, 2", "X-Ids", "3", "Cookie", `a=b; n="1"; s=a%20b`), "")
+	expect(t, "item", send(t, v, "GET", "/", "", "X-Ids", "1,x", "Cookie", "n=1"), "headers.X-IDs[1] must be an integer")
+	expect(t, "missing", send(t, v, "GET", "/", ""), "cookies.n is required")
+	expect(t, "one that net/http skips", send(t, v, "GET", "/", "", "Cookie", `n=1; s=a"b\c`), "cookies.s must have at most")
+}
+
+func TestContent(t *testing.T) {
+	v := mustLoad(t, `{max_body: 400, styles: {body.tags: {explode: false}},
+		body: {required: [n], properties: {n: {type: integer}, tags: {type: array, items: {enum: [a, b]}}, note: {maxLength: 3},
+			meta: {type: object, required: [k]}, file: {type: string, format: binary}}},
+		content: {application/x-www-form-urlencoded: body, multipart/form-data: body, text/json: body, "image/*": true, application/json-patch+json: {type: array}}}`)
+	const multi = "multipart/form-data; boundary=B"
+	form := func(parts ...string) string {
+		return "--B\r\nContent-Disposition: form-data; name=" + strings.Join(parts, "\r\n--B\r\nContent-Disposition: form-data; name=") + "\r\n--B--\r\n"
+	}
+	const n = "n\r\n\r\n1"
+	for _, tt := range []struct{ media, body, want string }{
+		{"application/json", `{"n": 1}`, ""},
+		{"text/json", `{}`, "body.n is required"},
+		{"application/json-patch+json", `[]`, ""},
+		{"application/json-patch+json", `{"n": 1}`, "body must be an array"},
+		{"IMAGE/png", strings.Repeat("\xff", 1000), ""},
+		{"image/png", "", "body is required"},
+		{"text/plain", "n=1", "415 [{headers.content-type must be application/json or application/json-patch+json or"},
+		{urlEncoded, "n=1&tags=a,b", ""},
+		{urlEncoded, "n=1&n=2", "body.n must be an integer"},
+		{urlEncoded, "n=1&tags=a,c", "body.tags[1] must be one of"},
+		{urlEncoded, "n=1&note=%ff", "must be valid UTF-8"},
+		{urlEncoded, "", "body.n is required"},
+		{urlEncoded + "; charset=latin1", "n=1", "415"},
+		{multi, form(n, "file; filename=a.png\r\n\r\n\xff\x00", "meta\r\n\r\n{\"k\": 1}"), ""},
+		{multi, form(n, "meta; filename=blob\r\n\r\n{}"), "body.meta.k is required"},
+		{multi, form(n, "note; filename=a\r\n\r\ntoo long"), "body.note must have at most"},
+		{multi, form(n, "note\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n=41"), "Content-Transfer-Encoding"},
+		{multi, form(n, "file\r\n\r\n"+strings.Repeat("a", 400)), "413"},
+		{multi, strings.TrimSuffix(form(n), "--B--\r\n"), "must be a valid multipart form"},
+		{"multipart/form-data", form(n), "must be a valid multipart form"},
+	} {
+		expect(t, tt.media+" "+tt.body, send(t, v, "POST", "/", tt.body, "Content-Type", tt.media), tt.want)
+	}
+	expect(t, "two types", send(t, v, "POST", "/", "{}", "Content-Type", "image/png", "Content-Type", "application/json"), "415")
+	expect(t, "DELETE", send(t, v, "DELETE", "/", ""), "")
+	expect(t, "DELETE with openapi", send(t, mustLoad(t, `{body: {}, openapi: true}`), "DELETE", "/", ""), "body is required")
+}
+
+func TestOpenAPIDialect(t *testing.T) {
+	const pets = `Cat: {allOf: [{$ref: "#/$defs/Pet"}, {properties: {lives: {type: integer}}}]}, Dog: {allOf: [{$ref: "#/$defs/Pet"}, {required: [bark]}]}`
+	for schema, bodies := range map[string]map[string]string{
+		`{type: string, enum: [a], nullable: true}`:                                     {`null`: "", `"a"`: "", `"b"`: "must be one of"},
+		`{nullable: true, allOf: [{$ref: "#/$defs/s"}], $defs: {s: {type: string}}}`:    {`null`: "", `1`: "body must be a string"},
+		`{properties: {a: {type: string}, nullable: {type: string}}}`:                   {`{"a": null}`: "body.a must be a string", `{"nullable": 1}`: "body.nullable must"},
+		`{$defs: {a: {type: string, allOf: [{$ref: "#/$defs/a"}]}}, $ref: "#/$defs/a"}`: {`"a"`: "", `1`: "must be a string"},
+		`{properties: {next: {$ref: "#"}, n: {type: integer, nullable: true}}}`:         {`{"next": {"n": null}}`: "", `{"next": {"n": ""}}`: "body.next.n must"},
+		// readOnly counts wherever it applies to the same value, and nowhere else.
+		`{$defs: {base: {required: [id, name]}, id: {readOnly: true}}, properties: {
+			new: {allOf: [{$ref: "#/$defs/base"}, {properties: {id: {$ref: "#/$defs/id"}}}]}, old: {$ref: "#/$defs/base"}}}`: {
+			`{"new": {"name": 1}}`: "", `{"new": {}}`: "[{body.new.name is required}]", `{"old": {"name": 1}}`: "body.old.id is required",
+		},
+		`{$ref: "#/$defs/Pet", $defs: {Pet: {required: [kind], oneOf: [{$ref: "#/$defs/Cat"}, {$ref: "#/$defs/Dog"}], discriminator: {propertyName: kind, mapping: {dog: Dog}}}, ` + pets + `}}`: {
+			`{"kind": "Cat", "bark": 1}`: "", `{"kind": "Cat", "bark": 1, "lives": ""}`: "[{body.lives must be an integer}]",
+			`{"kind": "dog"}`: "[{body.bark is required}]", `{"kind": "Cow"}`: "body.kind must be one of", `{}`: "body.kind is required",
+		},
+		`{$ref: "#/$defs/Pet", $defs: {Pet: {required: [kind], discriminator: {propertyName: kind, mapping: {pet: Pet, cat: Cat, dog: Dog}}}, ` + pets + `}}`: {
+			`{"kind": "pet"}`: "", `{"kind": "cow"}`: "", `{"kind": "dog"}`: "[{body.bark is required}]", `{"kind": "cat", "lives": 9}`: "",
+		},
+		`{$ref: "#/$defs/Pet", $defs: {Pet: {required: [kind], oneOf: [{$ref: "#/$defs/Cat"}, {$ref: "#/$defs/Dog"}]}, ` + pets + `}}`: {
+			`{"kind": 1}`: "", `{"kind": 1, "lives": ""}`: "must match one of", `{"kind": 1, "bark": 1}`: "must match only one of",
+		},
+		`{discriminator: {propertyName: t}, oneOf: [{properties: {t: {const: a}, n: {type: integer}}}, {properties: {t: {enum: [b]}}}, {type: string}]}`: {
+			`{"t": "a", "n": 1}`: "", `{"t": "b", "n": ""}`: "", `"text"`: "", `{"t": "a", "n": ""}`: "body.n must be an integer", `{"t": "c"}`: "400",
+		},
+		`{pattern: '^(?=.*\d)[\u0020-\u007e]{3,2048}$'}`: {`"ab1"`: "", `"abc"`: "must match the pattern", `"ab1\n"`: "must match the pattern"},
+		`{pattern: '^\p{L}\s$'}`:                         {`"ü\u00a0"`: "", `"1 "`: "must match the pattern"},
+		`{not: {pattern: '^(a+)+(?=b)'}}`:                {`"` + strings.Repeat("a", 64) + `"`: "takes too many steps"},
+		`{properties: {e: {format: email}, ip: {format: ipv4}, u: {format: uri}}}`: {
+			`{"u": "https://a.example/b%20c"}`: "", `{"u": "https://a.example/b c"}`: "format uri",
+			`{"e": "a@b.example", "ip": "192.0.2.1"}`: "", `{"e": "@b.example"}`: "format email", `{"ip": "+1.2.3.4"}`: "format ipv4",
+		},
+	} {
+		v := mustLoad(t, "{openapi: true, body: "+schema+"}")
+		for body, want := range bodies {
+			expect(t, schema+" "+body, send(t, v, "POST", "/", body, "Content-Type", "application/json"), want)
+		}
+	}
+	plain := mustLoad(t, `body: {required: [id], properties: {id: {readOnly: true}, a: {type: string, nullable: true}}}`)
+	expect(t, "without the option", send(t, plain, "POST", "/", `{"a": null}`, "Content-Type", "application/json"), "[{body.a must be a string} {body.id is required}]")
+}
+
+func TestInvalidOptions(t *testing.T) {
+	for options, want := range map[string]string{
+		`body: {pattern: "(?=a)"}`:                                         "ECMAScript patterns need openapi: true",
+		`{openapi: true, body: {properties: {a: {pattern: "("}}}}`:         "body.properties.a.pattern must be a regular expression",
+		`{openapi: true, body: {discriminator: {}}}`:                       "body has a discriminator without propertyName",
+		`{openapi: true, body: {$ref: "#a", $defs: {a: {$anchor: a}}}}`:    "must be a JSON pointer",
+		`content: {text/csv: {type: string}}`:                              `content["text/csv"] must be true`,
+		`content: {json: true}`:                                            "content.json must be a media type",
+		`content: {text/json: body}`:                                       "refers to body, which is not set",
+		`{query: {}, styles: {ids: {}}}`:                                   "styles.ids must begin with query",
+		`{query: {}, styles: {query.ids: {}}}`:                             `styles["query.ids"] names no property of query`,
+		`{query: {properties: {a: {}}}, styles: {query.a: {style: from}}}`: "did you mean form?",
+		`{query: {properties: {a: {}}}, styles: {query.a: {stile: form}}}`: `styles["query.a"] must be an object with style`,
+	} {
+		if _, _, err := load(options); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", options, err, want)
+		}
+	}
+}
+
+func TestLint(t *testing.T) {
+	for options, want := range map[string]string{
+		`body: {nullable: true}`:                                           "ignores body.nullable: add \"null\" to type instead, or set openapi: true",
+		`body: {discriminator: {propertyName: a}}`:                         "it needs openapi: true",
+		`{openapi: true, body: {nullable: true}}`:                          "",
+		`headers: {required: [tenant_id]}`:                                 "expected_underscore_headers tenant_id",
+		`content: {text/json: {maxLenght: 1}}`:                             "did you mean maxLength?", //nolint:misspell // on purpose
+		`path: {properties: {n: {maximum: 9}}}`:                            "is a string unless",
+		`query: {properties: {n: {type: integer, oneOf: [{maximum: 9}]}}}`: "",
+	} {
+		v := mustLoad(t, options)
+		v.MaxBody = 0 // steps are linted before they get their defaults
+		expect(t, options, strings.Join(v.Lint(policy.LintContext{}), "\n"), want)
+	}
+}
+
+func TestTraits(t *testing.T) {
+	for option, want := range map[string]int{
+		"max_body: 1": 0, "openapi: false": state.LevelRoutes, "styles: {}": state.LevelRoutes, "content: null": state.LevelRoutes,
+		"path: {}": state.LevelRoutes, "cookies: {}": state.LevelRoutes,
+	} {
+		_, traits, err := load("{body: {}, " + option + "}")
+		if err != nil || traits.Level != want || traits.CacheSafe == (option == "cookies: {}") {
+			t.Errorf("%s: got %+v, %v", option, traits, err)
+		}
+	}
+}
+
+func TestCaddyfile(t *testing.T) {
+	var v Validate
+	err := v.UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_validate {\nopenapi\ncookies `{\"required\":[\"a\"]}`\ncontent image/*\n" +
+		"content text/json body\nstyles `{\"query.a\": {\"explode\": false}}`\n}"))
+	got, _ := json.Marshal(&v)
+	want := `{"content":{"image/*":true,"text/json":"body"},"cookies":{"required":["a"]},"styles":{"query.a":{"explode":false}},"openapi":true}`
+	if diff := cmp.Diff(want, string(got)); diff != "" || err != nil {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+}
