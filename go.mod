@@ -56,7 +56,12 @@ require (
 	google.golang.org/protobuf v1.36.12
 )
 
-require pgregory.net/rapid v1.3.0
+require (
+	github.com/getkin/kin-openapi v0.154.0
+	pgregory.net/rapid v1.3.0
+)
+
+require github.com/go-openapi/jsonpointer v1.0.0 // indirect
 
 require (
 	cel.dev/expr v0.25.3 // indirect

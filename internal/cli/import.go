@@ -16,12 +16,13 @@ import (
 
 const importHelp = `Import resources from an original DGate, or routes from an OpenAPI document.
 
-Given an OpenAPI 3.0 or 3.1 file (YAML or JSON), each operation becomes a route
-in the namespace selected by -n, with a validate policy for the query, headers
-and JSON body. Routes proxy to --service, or to a service created from the first
-server, whose path prefixes the route paths. If a route already exists for a
-method and path, only its first validate step is updated. An invalid document,
-such as one with an unresolved reference, is rejected.
+Given a Swagger 2.0 or OpenAPI 3.0 or 3.1 file (YAML or JSON), each operation
+becomes a route in the namespace selected by -n, with a validate policy for its
+parameters and body. Warnings name what is not checked. References may lead to
+local files, but not to the network. Routes proxy to --service, or to a service
+created from the first server, whose path prefixes the route paths. If a route
+already exists for a method and path, only its first validate step is updated.
+--security turns security schemes into key-auth, jwt and auth steps.
 
 --from reads the resources of a running original DGate (v0.11) without changing
 them: all namespaces, unless -n is given.
@@ -48,6 +49,9 @@ type importer struct {
 	yes     bool
 	dryRun  bool
 
+	security         bool // of an OpenAPI document
+	issuer, audience string
+
 	left []original.Unread // what is not imported
 }
 
@@ -69,6 +73,9 @@ func (s *session) importCommand() *cobra.Command {
 	set.StringArrayVar(&im.headers, "from-header", nil, "`header` to send to --from, such as 'X-DGate-Key: key'; may be repeated")
 	set.StringVar(&im.dir, "dir", "", "write resource files to this `directory`, and store nothing")
 	set.StringVar(&im.service, "service", "", "`name` of the service for the routes of an OpenAPI document")
+	set.BoolVar(&im.security, "security", false, "turn the security schemes of an OpenAPI document into authentication steps")
+	set.StringVar(&im.issuer, "issuer", "", "`URL` of the issuer of bearer tokens, for --security")
+	set.StringVar(&im.audience, "audience", "", "`audience` that bearer tokens must have, for --security")
 	set.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")
 	set.BoolVar(&im.dryRun, "dry-run", false, "show the plan without storing anything")
 	return cmd
@@ -95,7 +102,9 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	im.left = found.Unread
 	for _, obj := range found.Objects {
 		if ns, ok := obj.(*resource.Namespace); ok {
-			ns.StrictPaths = ns.Name != resource.DefaultNamespace // which exists from the start
+			if ns.StrictPaths = ns.Name != resource.DefaultNamespace; ns.StrictPaths { // that one exists from the start
+				ns.Errors = resource.ErrorsJSON
+			}
 		}
 	}
 	if im.dir != "" {

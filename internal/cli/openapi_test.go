@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,14 +19,14 @@ paths:
       operationId: listOrders
       parameters:
         - { name: limit, in: query, schema: { type: integer } }
-        - { name: a, in: cookie, schema: { type: string } }
-        - { name: b, in: cookie, schema: { type: string } }
+        - { name: a, in: cookie, schema: { format: isbn } }
+        - { name: b, in: cookie, schema: { format: isbn } }
 `
 
 func TestImportOpenAPI(t *testing.T) {
-	sh := newShell(t, map[string]string{"api.yaml": apiDocument, "old.json": `{"swagger": "2.0"}`, "wrong.yaml": "openapi: 3.1.0\n a: b", "nowhere.yaml": "{openapi: 3.1.0, paths: {/a: {get: {}}}}", "typo.yaml": "{openapi: 3.1.0, paths: {a: {}, b: {}}}"})
+	sh := newShell(t, map[string]string{"api.yaml": apiDocument, "old.json": `{"swagger": "1.2"}`, "wrong.yaml": "openapi: 3.1.0\n a: b", "nowhere.yaml": "{openapi: 3.1.0, paths: {/a: {get: {}}}}", "typo.yaml": "{openapi: 3.1.0, paths: {a: {}, b: {}}}"})
 	sh.must(t, "ns mk shop")
-	warning := "warning: FILES/api.yaml: paths./orders.get.parameters[1] is not checked, because it is in the cookie (and 1 more)\n"
+	warning := "warning: FILES/api.yaml: paths./orders.get.parameters[1].schema.format is not checked: it is an unknown format (and 1 more)\n"
 	plan := "+ service shop/Orders\n+ route shop/listOrders\n2 to create, 0 to change, 0 to delete; 0 resources are as listed\nimported\n"
 	if diff := cmp.Diff(result{0, plan, warning}, sh.run(t, "import FILES/api.yaml -n shop")); diff != "" {
 		t.Fatalf("(-want +got):\n%s", diff)
@@ -46,17 +47,32 @@ func TestImportOpenAPI(t *testing.T) {
 		}
 	}
 
+	if got := sh.run(t, "import FILES/api.yaml -n shop --verbose"); !strings.Contains(got.Stderr, "parameters[2].schema.format is not checked") {
+		t.Errorf("--verbose lists every place: %s", got.Stderr)
+	}
+
+	// Another API with the same title must not go to the first one's service in silence.
+	sh.stdin = "{openapi: 3.1.0, info: {title: Orders}, servers: [{url: 'http://other.internal'}], paths: {/other: {get: {}}}}"
+	if got := sh.run(t, "import - -n shop"); !strings.Contains(got.Stderr, "service Orders, which does not lead to http://other.internal") {
+		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
+	}
+
+	sh.must(t, "import FILES/api.yaml -n new")
+	if got := sh.run(t, "namespace get new").Stdout; !strings.Contains(got, `"errors"`) || !strings.Contains(got, `"strictPaths"`) {
+		t.Errorf("a namespace that the import creates: %s", got)
+	}
+
 	sh.stdin = "{openapi: 3.1.0, paths: {/a: {get: {}}, /b*c: {get: {}}}}"
 	if got := sh.run(t, "import - --service Orders -n shop"); got.Code != 2 || !strings.Contains(got.Stderr, "paths./b*c.get cannot be a route") || !strings.Contains(got.Stdout, "+ route shop/get-a") {
 		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}
 
 	mistakes := map[string]string{
-		"import FILES/old.json":                      "FILES/old.json: this is a Swagger 2.0 document; convert it to OpenAPI 3 first\n",
+		"import FILES/old.json":                      "FILES/old.json: not an OpenAPI document",
 		"import FILES/wrong.yaml":                    "FILES/wrong.yaml:2: ",
 		"import FILES/none.yaml":                     "no such file",
 		"import FILES/typo.yaml":                     "FILES/typo.yaml: paths.a must begin with /\nFILES/typo.yaml: paths.b must begin with /\n",
-		"import FILES/api.yaml -n shp":               "400 error from server: namespace not found: shp\n",
+		"import FILES/api.yaml --audience shop":      "input error: --issuer and --audience need --security\n",
 		"import FILES/nowhere.yaml":                  "create the service api first, or select one with --service\n",
 		"import FILES/api.yaml --service users":      "service users not found; create it first\n",
 		"import FILES/api.yaml --from http://a.test": "input error: import takes a file or --from, not both\n",
@@ -81,4 +97,17 @@ func TestImportOpenAPIToFiles(t *testing.T) {
 	if text, err := os.ReadFile(file); err != nil || string(text) != "# edited" {
 		t.Errorf("%s, %v", text, err)
 	}
+}
+
+// An import that exceeds one transaction is stored in several.
+func TestImportManyOperations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	paths := make([]string, 10_000)
+	for i := range paths {
+		paths[i] = fmt.Sprintf(`"/p%d": {"get": {}}`, i)
+	}
+	sh := newShell(t, map[string]string{"api.json": `{"swagger": "2.0", "host": "a.test", "paths": {` + strings.Join(paths, ",") + `}}`})
+	sh.must(t, "import FILES/api.json", "route get get-p0", "route get get-p9999")
 }

@@ -49,6 +49,12 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object) error {
 		if !p.differs() {
 			continue
 		}
+		if len(p.parts) > 1 {
+			if _, err := p.apply(cmd.Context(), client, im.session.warn); err != nil {
+				return err
+			}
+			continue
+		}
 		ops := p.ops // those of documents have collections that the first part has changed
 		if i == 0 {
 			ops = p.guarded()
@@ -130,14 +136,14 @@ func (im *importer) accepted(ctx context.Context, client *adminclient.Client, ob
 		p.ops = append(p.ops, adminclient.Operation{Put: obj})
 	}
 	for len(p.ops) > 0 {
-		effects, err := client.Plan(ctx, p.ops)
+		asked := &plan{ops: p.ops}
+		err := asked.ask(ctx, client)
 		if err == nil {
-			p.effects = effects
-			im.session.warn(effects.Warnings)
-			return p, nil
+			im.session.warn(asked.effects.Warnings)
+			return asked, nil
 		}
 		reasons := refusals(err)
-		if len(reasons) == 0 {
+		if len(reasons) == 0 || len(asked.parts) > 1 { // the server numbers the operations of one part
 			return nil, err
 		}
 		var kept []adminclient.Operation
@@ -202,7 +208,7 @@ func (im *importer) show(cmd *cobra.Command, plans []*plan) error {
 	return err
 }
 
-// keepStrictPaths leaves strictPaths as it is on the namespaces that already exist.
+// keepStrictPaths leaves strictPaths and errors as they are on the namespaces that already exist.
 func keepStrictPaths(ctx context.Context, client *adminclient.Client, objs []resource.Object) error {
 	for _, obj := range objs {
 		ns, ok := obj.(*resource.Namespace)
@@ -217,7 +223,7 @@ func keepStrictPaths(ctx context.Context, client *adminclient.Client, objs []res
 		if err := cmp.Or(err, json.Unmarshal(data, &existing)); err != nil {
 			return fmt.Errorf("read %s: %w", ns.Key(), err)
 		}
-		ns.StrictPaths = existing.StrictPaths
+		ns.StrictPaths, ns.Errors = existing.StrictPaths, existing.Errors
 	}
 	return nil
 }

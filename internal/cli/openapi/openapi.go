@@ -1,372 +1,268 @@
-// Package openapi makes a service and routes of an OpenAPI document, 3.0 or 3.1. The routes have the policy
-// validate, which holds requests to what the document says of their query, headers and body.
+// Package openapi makes a service and routes of an API description: Swagger 2.0, OpenAPI 3.0 or 3.1. The routes check
+// requests with the policy validate, and optionally authenticate them. The package uses no network.
 package openapi
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/getkin/kin-openapi/openapi3"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Found is what a gateway can do of a document.
+// Options control an import.
+type Options struct {
+	// Namespace is that of the service and the routes.
+	Namespace string
+	// Name is the name of the main file in its directory, which other files can refer to.
+	Name string
+	// Load returns a referenced file as JSON. The path has slashes, and is relative to the directory of the main file.
+	Load func(path string) (json.RawMessage, error)
+	// Security turns security requirements into authentication steps.
+	Security bool
+	// Issuer and Audience are the options of jwt steps. Without Issuer, only openIdConnect schemes have one.
+	Issuer, Audience string
+}
+
+// Found is the result of an import.
 type Found struct {
-	// Service leads to the first server; without URLs if the document does not say where that is.
+	// Service leads to the first server. It has no URLs if the description names no host.
 	Service *resource.Service
-	// Routes have one method and one path each, and are in the order of their paths.
+	// Routes have one method each, and are in the order of their paths.
 	Routes []*resource.Route
-	// Warnings say what is not done.
+	// Warnings say what is not checked or not imported.
 	Warnings []Warning
-	// Incomplete tells that an operation has no route, because none can be like it.
+	// Incomplete is true if an operation has no route.
 	Incomplete bool
 }
 
-// Warning is about one place of a document.
+// Warning is about one place of a description.
 type Warning struct{ Place, Problem string }
 
 // methods are those that a path can have, in the order in which routes are made.
-var methods = []string{"get", "head", "post", "put", "patch", "delete", "options", "trace"}
+var methods = []string{"get", "head", "post", "put", "patch", "delete", "options", "trace", "query"}
 
-// besideMethods is what else a path can have.
+// besideMethods are the other fields of a path.
 var besideMethods = []string{"$ref", "summary", "description", "servers", "parameters"}
 
-// object is one of JSON.
-type object = map[string]any
-
-// reader reads a document.
+// reader reads a description.
 type reader struct {
-	root  object
-	v30   bool // its schemas are not quite those of JSON Schema
-	found *Found
-	names map[string]bool // of routes
-	wrong []error         // mistakes of the document
+	options  Options
+	swagger  bool     // version 2.0
+	siblings bool     // keywords beside $ref count, as they do from version 3.1
+	consumes []string // the default media types of Swagger 2.0
+	doc      *openapi3.T
+	files    map[string]file
+	sources  []source
+	schemas  schemas
+
+	found    *Found
+	names    names
+	claimed  map[string]*resource.Route
+	reported map[Warning]bool
+	errs     []error
 }
 
-// Read reads a document that was made JSON, for a namespace.
-func Read(data json.RawMessage, namespace string) (*Found, error) {
-	r := &reader{found: &Found{}, names: map[string]bool{}}
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.UseNumber()
-	if err := dec.Decode(&r.root); err != nil {
+// Read reads a description that has been converted to JSON.
+func Read(data json.RawMessage, options Options) (*Found, error) {
+	value, _ := decode(data)
+	root := node{value: value}
+	if root.object() == nil {
 		return nil, errors.New("not an OpenAPI document: expected an object")
 	}
-	version, _ := r.root["openapi"].(string)
-	if !strings.HasPrefix(version, "3.") {
-		if old, ok := r.root["swagger"]; ok {
-			return nil, fmt.Errorf("this is a Swagger %v document; convert it to OpenAPI 3 first", old)
+	r := &reader{
+		options: options, files: map[string]file{"": {root: value}},
+		found: &Found{}, names: names{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
+	}
+	switch version := fmt.Sprint(root.member("openapi").value); {
+	case strings.HasPrefix(version, "3."):
+		r.siblings = !strings.HasPrefix(version, "3.0")
+	case slices.Contains([]string{"2.0", "2"}, fmt.Sprint(root.member("swagger").value)):
+		r.swagger = true
+		if r.consumes = texts(root.member("consumes")); r.consumes == nil {
+			r.consumes = []string{"application/json"}
 		}
-		return nil, errors.New("not an OpenAPI document: it needs openapi: 3.0.x or 3.1.x")
+	default:
+		return nil, errors.New(`not an OpenAPI document: it needs openapi: 3.0.x or 3.1.x, or swagger: "2.0"`)
 	}
-	r.v30 = strings.HasPrefix(version, "3.0")
-	title, _ := child(r.root, "info")["title"].(string)
-	service := &resource.Service{Name: nameOf(title, "api"), Namespace: namespace, Retries: 3}
-	base := r.server(service)
-	r.found.Service = service
-	if list, _ := r.root["security"].([]any); len(list) > 0 || len(child(child(r.root, "components"), "securitySchemes")) > 0 {
-		r.warn("security", "is not imported; use a policy such as jwt or oidc")
+	var err error
+	if r.doc, err = r.head(root); err != nil {
+		return nil, fmt.Errorf("security is invalid: %w", err)
 	}
-	paths := child(r.root, "paths")
-	if len(paths) == 0 {
-		r.refuse("paths", "is missing or empty, so there is nothing to import")
+	r.indexSchemas(root)
+	r.found.Service = &resource.Service{Name: nameOf(root.member("info").member("title").text(), "api"), Namespace: options.Namespace, Retries: 3}
+	base := r.server()
+	paths := root.member("paths")
+	if paths.member("$ref").value != nil {
+		paths = r.follow(paths, false)
 	}
-	for _, path := range slices.Sorted(maps.Keys(paths)) {
+	if len(paths.object()) == 0 {
+		r.reject("paths", "is missing or empty, so there is nothing to import")
+	}
+	if root.member("x-ms-paths").value != nil {
+		r.warn("x-ms-paths", "is not imported")
+	}
+	for _, path := range slices.Sorted(maps.Keys(paths.object())) {
 		switch {
 		case strings.HasPrefix(path, "/"):
-			r.path(base, path, paths[path], service)
+			r.path(base+path, path, paths.member(path))
 		case !strings.HasPrefix(path, "x-"):
-			r.refuse("paths."+path, "must begin with /")
+			r.reject("paths."+path, "must begin with /")
 		}
 	}
-	return r.found, errors.Join(r.wrong...)
+	return r.found, errors.Join(r.errs...)
 }
 
-// refuse says what is wrong at a place: a document with a mistake is not imported, because the routes would
-// check less than it says.
-func (r *reader) refuse(place, problem string) {
-	if err := fmt.Errorf("%s %s", place, problem); !slices.ContainsFunc(r.wrong, func(e error) bool { return e.Error() == err.Error() }) {
-		r.wrong = append(r.wrong, err)
+// reject records an error that prevents the import, because routes would be missing or unguarded.
+func (r *reader) reject(place, problem string) {
+	if w := (Warning{place, problem}); !r.reported[w] {
+		r.errs, r.reported[w] = append(r.errs, fmt.Errorf("%s %s", place, problem)), true
 	}
 }
 
 func (r *reader) warn(place, problem string) {
-	if w := (Warning{place, problem}); !slices.Contains(r.found.Warnings, w) {
-		r.found.Warnings = append(r.found.Warnings, w)
+	if w := (Warning{place, problem}); !r.reported[w] {
+		r.found.Warnings, r.reported[w] = append(r.found.Warnings, w), true
 	}
 }
 
-// child is a member that is an object; an empty one if it is not there.
-func child(of object, name string) object {
-	found, _ := of[name].(object)
-	return found
-}
-
-// server gives the service the URL of the first server, without its path, which is returned.
-func (r *reader) server(service *resource.Service) (path string) {
-	list, _ := r.root["servers"].([]any)
-	if len(list) == 0 {
+// server gives the service the URL of the first server, and returns its path.
+func (r *reader) server() (base string) {
+	if len(r.doc.Servers) == 0 {
 		return ""
 	}
-	if len(list) > 1 {
+	if len(r.doc.Servers) > 1 {
 		r.warn("servers[1]", "is not used, only the first server is")
 	}
-	server, _ := list[0].(object)
-	text, _ := server["url"].(string)
-	for name := range child(server, "variables") {
-		text = strings.ReplaceAll(text, "{"+name+"}", fmt.Sprint(child(child(server, "variables"), name)["default"]))
+	text := r.doc.Servers[0].URL
+	for name, variable := range r.doc.Servers[0].Variables {
+		text = strings.ReplaceAll(text, "{"+name+"}", variable.Default)
 	}
-	u, err := url.Parse(text)
-	if err != nil {
+	if u, err := url.Parse(text); err == nil {
+		if base = u.Path; u.Host != "" {
+			r.found.Service.URLs = []string{cmp.Or(u.Scheme, "https") + "://" + u.Host}
+		}
+	} else {
 		r.warn("servers[0].url", "is not a valid URL")
-		return ""
+		_, text, _ = strings.Cut(text, "//")
+		_, base, _ = strings.Cut(text, "/")
 	}
-	if u.Host != "" {
-		service.URLs = []string{u.Scheme + "://" + u.Host}
-	}
-	return strings.TrimSuffix("/"+strings.Trim(u.Path, "/"), "/")
+	return strings.TrimSuffix("/"+strings.Trim(base, "/"), "/")
 }
 
-// path makes routes of what a path can do.
-func (r *reader) path(base, path string, node any, service *resource.Service) {
-	place := "paths." + path
-	item := r.follow(place, node)
-	for _, name := range slices.Sorted(maps.Keys(item)) {
+// path makes the routes of a path item.
+func (r *reader) path(template, path string, n node) {
+	item := r.follow(n, false)
+	// Fields beside $ref take precedence.
+	field := func(name string) node {
+		if own := n.member(name); own.value != nil {
+			return own
+		}
+		return item.member(name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(item.object())) {
 		if !slices.Contains(methods, name) && !slices.Contains(besideMethods, name) && !strings.HasPrefix(name, "x-") {
-			r.refuse(place+"."+name, "is not a method"+resource.Hint(name, "the methods are", methods))
+			r.reject(item.member(name).place, "is not a method"+resource.Hint(name, "the methods are", methods))
 		}
 	}
 	for _, method := range methods {
-		if item[method] == nil {
+		if field(method).value == nil {
 			continue
 		}
-		op, ok := item[method].(object)
-		if !ok {
-			r.refuse(place+"."+method, "must be an object")
+		op := r.follow(field(method), false)
+		if op.value == nil {
 			continue
 		}
-		at := place + "." + method
-		for _, each := range []struct {
-			in    object
-			place string
-		}{{item, place}, {op, at}} {
-			if each.in["servers"] != nil {
-				r.warn(each.place+".servers", "is not used, only the first server of the document is")
+		for _, servers := range []node{field("servers"), op.member("servers")} {
+			if servers.value != nil {
+				r.warn(servers.place, "is not used, only the first server of the document is")
 			}
 		}
-		id, _ := op["operationId"].(string)
-		route := &resource.Route{
-			Name: r.unique(nameOf(id, nameOf(method+path, method))), Namespace: service.Namespace, Service: service.Name,
-			Paths: []string{base + path}, Methods: []string{strings.ToUpper(method)},
-		}
-		if options := r.validate(at, item, op); len(options) > 0 {
-			route.Use = encode([]object{{"validate": options}})
-			if len(route.Use) > resource.MaxUseSize {
-				r.warn(at, "has schemas that are too large, so requests are not checked")
-				route.Use = nil
-			}
-		}
-		if err := route.Validate(); err != nil {
-			r.warn(at, "cannot be a route: "+err.Error())
-			r.found.Incomplete = true
+		place := n.member(method).place
+		model, err := r.operation(op, field("parameters"))
+		if err != nil {
+			r.reject(place, "is invalid: "+err.Error())
 			continue
 		}
-		r.found.Routes = append(r.found.Routes, route)
+		r.route(place, template, method, nameOf(model.OperationID, nameOf(method+path, method)), model)
 	}
 }
 
-// validate are the options of that policy for an operation.
-func (r *reader) validate(place string, item, op object) object {
-	options := object{}
-	for in, option := range map[string]string{"query": "query", "header": "headers"} {
-		s := &schemas{reader: r, defs: object{}}
-		properties, required := object{}, []string{}
-		for _, p := range r.parameters(place, item, op) {
-			name, _ := p.object["name"].(string)
-			if in == "header" {
-				name = strings.ToLower(name)
-			}
-			if p.object["in"] != in || in == "header" && slices.Contains([]string{"accept", "content-type", "authorization"}, name) {
-				continue
-			}
-			properties[name] = s.parameter(p.place, p.object)
-			if p.object["required"] == true {
-				required = append(required, name)
-			}
-		}
-		if len(properties) > 0 {
-			schema := object{"type": "object", "properties": properties}
-			if len(required) > 0 {
-				schema["required"] = required
-			}
-			options[option] = s.whole(schema)
-		}
+// route makes the route of an operation.
+func (r *reader) route(place, template, method, name string, op *openapi3.Operation) {
+	route := &resource.Route{
+		Name: r.names.unique(name), Namespace: r.options.Namespace, Service: r.found.Service.Name, Methods: []string{strings.ToUpper(method)},
 	}
-	r.body(place+".requestBody", op["requestBody"], options)
-	return options
-}
-
-// parameter is one, and where it is.
-type parameter struct {
-	place  string
-	object object
-}
-
-// parameters are those of an operation, and those of its path that it does not change.
-func (r *reader) parameters(place string, item, op object) (all []parameter) {
-	for i, of := range []object{op, item} {
-		at := place
-		if i == 1 {
-			at = place[:strings.LastIndexByte(place, '.')]
-		}
-		list, _ := of["parameters"].([]any)
-		for n, node := range list {
-			p := parameter{fmt.Sprintf("%s.parameters[%d]", at, n), nil}
-			p.object = r.follow(p.place, node)
-			same := func(other parameter) bool {
-				return other.object["name"] == p.object["name"] && other.object["in"] == p.object["in"]
-			}
-			if slices.ContainsFunc(all, same) {
-				continue
-			}
-			if in := p.object["in"]; in == "cookie" || in == "path" && constrained(r.direct(p.object["schema"])) {
-				r.warn(p.place, fmt.Sprintf("is not checked, because it is in the %s", in))
-			}
-			all = append(all, p)
-		}
+	if withoutQuery(template) != template {
+		r.warn(place, "has a query in its path, which is not checked")
 	}
-	return all
-}
-
-// constrained tells whether a schema says more of a text in a path than that it is one.
-func constrained(schema object) bool {
-	for name := range schema {
-		if !annotations[name] && name != "type" && name != "format" {
-			return true
-		}
-	}
-	return schema["type"] != nil && schema["type"] != "string"
-}
-
-// body adds the schema of a body.
-func (r *reader) body(place string, node any, options object) {
-	if node == nil {
+	var checked map[string]bool
+	route.Paths, checked = r.patterns(template, op)
+	if err := route.Validate(); err != nil {
+		r.skip(place, "cannot be a route: "+err.Error())
 		return
 	}
-	body := r.follow(place, node)
-	content := child(body, "content")
-	if body != nil && len(content) == 0 {
-		r.refuse(place, "has no content")
-	}
-	for _, media := range slices.Sorted(maps.Keys(content)) {
-		if media, _, _ := strings.Cut(media, ";"); media != "application/json" && !strings.HasSuffix(media, "+json") {
-			r.warn(place+".content", "has "+media+", so the body is not checked: only JSON is")
-			return
-		}
-	}
-	if len(content) > 1 {
-		r.warn(place+".content", "has several JSON media types, so the body is not checked")
+	steps, credentials, ok := r.authentication(place, op)
+	if !ok {
 		return
 	}
-	for media := range content {
-		schema := child(content, media)["schema"]
-		if schema == nil {
-			r.warn(place+".content."+media, "has no schema, so the body is not checked")
-			return
-		}
-		s := &schemas{reader: r, defs: object{}}
-		converted, ok := s.convert(place+".content."+media+".schema", schema).(object)
-		if !ok {
-			return // anything is right
-		}
-		options["body"] = s.whole(converted)
-		if body["required"] != true {
-			options["optional_body"] = true
-		}
+	if options := r.validate(place, op, checked, credentials); options != nil {
+		steps = append(steps, object{"validate": options})
 	}
+	if steps != nil {
+		route.Use = encode(steps)
+	}
+	if err := route.Validate(); err != nil { // the schemas can be nested too deeply
+		r.warn(place, "is not checked: "+err.Error())
+		route.Use = withValidate(encode(steps), nil)
+	}
+	claims := route.Claims()
+	if first := r.claimed[claims[0].Token]; first != nil {
+		r.share(place, first, route)
+		return
+	}
+	r.claimed[claims[0].Token] = route
+	if len(claims) > 1 && r.claimed[claims[1].Token] != nil {
+		route.Paths = route.Paths[:1]
+	} else if len(claims) > 1 {
+		r.claimed[claims[1].Token] = route
+	}
+	r.found.Routes = append(r.found.Routes, route)
 }
 
-// follow is an object, or the one that it refers to.
-func (r *reader) follow(place string, node any) object {
-	for range 10 {
-		found, ok := node.(object)
-		if !ok {
-			r.refuse(place, "must be an object")
-			return nil
-		}
-		ref, ok := found["$ref"].(string)
-		if !ok {
-			return found
-		}
-		if node, ok = r.lookup(ref); !ok {
-			r.refuse(place, notThere(ref))
-			return nil
-		}
-	}
-	r.refuse(place, "refers to itself")
-	return nil
+func (r *reader) skip(place, problem string) {
+	r.warn(place, problem)
+	r.found.Incomplete = true
 }
 
-// notThere is the problem of a reference that leads nowhere.
-func notThere(ref string) string {
-	if strings.HasPrefix(ref, "#") {
-		return "refers to " + ref + ", which is not in the document"
+// share handles an operation whose requests another one matches, such as /a/{id} and /a/{name}.
+func (r *reader) share(place string, first, second *resource.Route) {
+	if len(first.Paths) > 1 && !resource.ParsePattern(first.Paths[0]).Equivalent(resource.ParsePattern(second.Paths[0])) {
+		first.Paths = first.Paths[:1] // the second pattern was only a fallback
+		r.claimed[second.Claims()[0].Token], second.Paths = second, second.Paths[:1]
+		r.found.Routes = append(r.found.Routes, second)
+		return
 	}
-	return "refers to " + ref + ", which is not in the document; combine the files into one first"
+	if string(first.Use) == string(second.Use) {
+		return
+	}
+	guards, more := withValidate(first.Use, nil), withValidate(second.Use, nil)
+	if first.Use = guards; string(guards) != string(more) {
+		first.Use = encode(append(stepsOf(guards), stepsOf(more)...))
+		r.warn(place, "matches the same requests as an operation with other security requirements, so their route enforces both")
+	}
+	r.warn(place, "matches the same requests as another operation, so they share a route that checks neither")
 }
 
-// lookup finds what a reference names.
-func (r *reader) lookup(ref string) (any, bool) {
-	pointer, ok := strings.CutPrefix(ref, "#/")
-	if text, err := url.PathUnescape(pointer); err == nil {
-		pointer = text
-	}
-	var node any = r.root
-	for name := range strings.SplitSeq(pointer, "/") {
-		switch in := node.(type) {
-		case object:
-			node = in[strings.NewReplacer("~1", "/", "~0", "~").Replace(name)]
-		case []any:
-			i, err := strconv.Atoi(name)
-			if err != nil || i < 0 || i >= len(in) {
-				return nil, false
-			}
-			node = in[i]
-		default:
-			return nil, false
-		}
-	}
-	return node, ok && node != nil
-}
-
-// others are what names of resources cannot have.
-var others = regexp.MustCompile(`[^a-zA-Z0-9_]+`)
-
-// nameOf makes a name of a text.
-func nameOf(text, otherwise string) string {
-	name := strings.Trim(others.ReplaceAllString(text, "-"), "-_")
-	return cmp.Or(name[:min(len(name), resource.MaxNameLength-4)], otherwise)
-}
-
-// unique is a name that no other route has.
-func (r *reader) unique(name string) string {
-	made := name
-	for i := 2; r.names[made]; i++ {
-		made = fmt.Sprintf("%s-%d", name, i)
-	}
-	r.names[made] = true
-	return made
-}
-
-// encode is the JSON of what was decoded from some.
+// encode returns the JSON of values that come from JSON.
 func encode(value any) json.RawMessage {
-	data, _ := resource.PlainJSON(value) // it was JSON before
+	data, _ := resource.PlainJSON(value)
 	return data
 }

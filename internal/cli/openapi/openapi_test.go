@@ -3,27 +3,64 @@ package openapi
 import (
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// read reads a document of YAML whose head is the usual one.
-func read(t *testing.T, version, rest string) *Found {
+func jsonOf(t testing.TB, yaml string) json.RawMessage {
 	t.Helper()
-	data, err := manifest.JSON([]byte("openapi: " + version + "\ninfo: {title: 'Shop: orders & more', version: 1}\n" + rest))
+	data, err := manifest.JSON([]byte(yaml))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s: %v", yaml, err)
 	}
-	found, err := Read(data, "default")
+	return data
+}
+
+// withFiles returns options under which references find the given files.
+func withFiles(t testing.TB, files map[string]string) Options {
+	return Options{Namespace: "default", Name: "api.yaml", Load: func(path string) (json.RawMessage, error) {
+		if files[path] == "" {
+			return nil, fs.ErrNotExist
+		}
+		return jsonOf(t, files[path]), nil
+	}}
+}
+
+func readWith(t *testing.T, options Options, yaml string) *Found {
+	t.Helper()
+	found, err := Read(jsonOf(t, yaml), options)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%.300s: %v", yaml, err)
 	}
 	return found
+}
+
+// read reads a description in YAML that has the usual head.
+func read(t *testing.T, version, rest string) *Found {
+	t.Helper()
+	head := "openapi: "
+	if version == "2.0" {
+		head = "swagger: "
+	}
+	return readWith(t, withFiles(t, nil), head+version+"\ninfo: {title: 'Shop: orders & more', version: 1}\n"+rest)
+}
+
+// checkUse compares the steps of the first route with some in YAML, and the warnings with a part of them.
+func checkUse(t *testing.T, what string, found *Found, use, warning string) {
+	t.Helper()
+	got, _ := decode(found.Routes[0].Use)
+	want, _ := decode(jsonOf(t, use))
+	if !cmp.Equal(want, got) {
+		t.Errorf("%s:\ngot  %s\nwant %s", what, found.Routes[0].Use, encode(want))
+	}
+	if got := fmt.Sprint(found.Warnings); !strings.Contains(got, warning) || warning == "" && found.Warnings != nil {
+		t.Errorf("%s: got the warnings %s, want %q", what, got, warning)
+	}
 }
 
 const orders = `
@@ -74,130 +111,211 @@ func TestRead(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s %v%v%s %s", r.Name, r.Methods, r.Paths, r.Service, r.Use))
 	}
 	want := []string{
-		`list-orders [GET][/v1/orders]Shop-orders-more [{"validate":{"headers":{"properties":{"x-trace":{"type":"string"}},"required":["x-trace"],"type":"object"},` +
-			`"query":{"properties":{"csv":true,"ids":{"items":{"type":"integer"},"type":"array"},"limit":{"exclusiveMinimum":0,"type":"integer"}},"type":"object"}}}]`,
-		`post-orders [POST][/v1/orders]Shop-orders-more [{"validate":{"body":{"$defs":{"Order":{"properties":{"id":{"type":"integer"},"item":{"type":["string","null"]},` +
-			`"parts":{"items":{"$ref":"#/$defs/Order"},"type":"array"}},"required":["item"]}},"$ref":"#/$defs/Order"},` +
+		`list-orders [GET][/v1/orders]Shop-orders-more [{"validate":{"cookies":{"properties":{"session":{"type":"string"}},"type":"object"},` +
+			`"headers":{"properties":{"x-trace":{"type":"string"}},"required":["x-trace"],"type":"object"},` +
+			`"query":{"$defs":{"ID":{"type":"integer"}},"properties":{"csv":{"items":{"type":"string"},"type":"array"},"ids":{"items":{"$ref":"#/$defs/ID"},"type":"array"},` +
+			`"limit":{"exclusiveMinimum":0,"type":"integer"}},"type":"object"},"styles":{"query.csv":{"explode":false,"style":"form"}}}}]`,
+		`post-orders [POST][/v1/orders]Shop-orders-more [{"validate":{"body":{"$defs":{"Order":{"properties":{"id":{"readOnly":true,"type":"integer"},"item":{"nullable":true,"type":"string"},` +
+			`"parts":{"items":{"$ref":"#/$defs/Order"},"type":"array"}},"required":["id","item"]}},"$ref":"#/$defs/Order"},"openapi":true,` +
 			`"query":{"properties":{"limit":{"exclusiveMinimum":0,"type":"integer"}},"type":"object"}}}]`,
-		`put-orders-id [PUT][/v1/orders/{id}]Shop-orders-more `,
+		`put-orders-id [PUT][/v1/orders/{id}]Shop-orders-more [{"validate":{"content":{"application/json":true,"application/xml":true},"optional_body":true}}]`,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("routes (-want +got):\n%s", diff)
 	}
 	warnings := []Warning{
 		{"servers[1]", "is not used, only the first server is"},
-		{"paths./orders.get.parameters[4]", "is not checked, because it is in the cookie"},
-		{"paths./orders.get.parameters[3]", "is a delimited list, so its value is not checked"},
-		{"paths./orders/{id}.put.requestBody.content", "has application/xml, so the body is not checked: only JSON is"},
+		{"paths./orders/{id}.put.requestBody.content.application/json", "has no schema, so the body is not checked"},
 	}
 	if diff := cmp.Diff(warnings, found.Warnings); diff != "" {
 		t.Errorf("warnings (-want +got):\n%s", diff)
 	}
 }
 
-// The schemas that come out mean what those of the document do.
-func TestBodies(t *testing.T) {
-	tests := []struct{ version, schema, right, wrong string }{
-		{"3.0.0", `{ type: integer, minimum: 1, exclusiveMinimum: true }`, `2`, `1`},
-		{"3.0.0", `{ type: integer, minimum: 1, exclusiveMinimum: false }`, `1`, `0`},
-		{"3.1.0", `{ type: integer, exclusiveMinimum: 1 }`, `2`, `1`},
-		{"3.0.0", `{ type: string, nullable: true, enum: [a] }`, `null`, `"b"`},
-		{"3.1.0", `{ type: [string, "null"] }`, `null`, `1`},
-		{"3.1.0", `{ $ref: "#/components/schemas/A", maxLength: 1 }`, `"a"`, `"ab"`},
-		{"3.1.0", `{ properties: { title: { type: string }, example: { type: integer } } }`, `{"title": "a", "example": 1}`, `{"example": "a"}`},
-		{"3.1.0", `{ additionalProperties: false, properties: { a: {} } }`, `{"a": 1}`, `{"b": 1}`},
-		{"3.1.0", `{ $ref: "#/paths/~1a/post/x-list/1" }`, `true`, `1`},
-	}
-	for _, tt := range tests {
-		found := read(t, tt.version, "components: {schemas: {A: {type: string}}}\npaths: {/a: {post: {x-list: [0, {type: boolean}], requestBody: {content: {application/json: {schema: "+tt.schema+"}}}}}}")
-		var use []struct {
-			Validate struct{ Body json.RawMessage }
-		}
-		if err := json.Unmarshal(found.Routes[0].Use, &use); err != nil {
-			t.Fatal(err)
-		}
-		c := &resource.Collection{Name: "a", Namespace: "default", Schema: use[0].Validate.Body}
-		if err := c.Validate(); err != nil {
-			t.Errorf("%s: %v", tt.schema, err)
-			continue
-		}
-		if err := c.Check(&resource.Document{Data: json.RawMessage(tt.right)}); err != nil {
-			t.Errorf("%s refuses %s: %v", tt.schema, tt.right, err)
-		}
-		if c.Check(&resource.Document{Data: json.RawMessage(tt.wrong)}) == nil {
-			t.Errorf("%s accepts %s", tt.schema, tt.wrong)
-		}
-		if len(found.Warnings) > 0 {
-			t.Errorf("%s: %v", tt.schema, found.Warnings)
-		}
-	}
-}
-
-func TestMistakes(t *testing.T) {
-	for data, want := range map[string]string{
-		`[]`:                 "not an OpenAPI document: expected an object",
-		`{"routes": []}`:     "it needs openapi: 3.0.x or 3.1.x",
-		`{"swagger": "2.0"}`: "this is a Swagger 2.0 document; convert it to OpenAPI 3 first",
+func TestOperations(t *testing.T) {
+	const form, multi = "application/x-www-form-urlencoded", "multipart/form-data"
+	for _, tt := range []struct{ version, operation, options, warning string }{
+		{"3.0.3", `parameters: [{name: id, in: path, required: true, schema: {type: string}}]`, "", ""},
+		{
+			"3.0.3", `parameters: [{name: id, in: path, style: matrix, explode: true, schema: {type: integer, maximum: 9223372036854775807}}]`,
+			`{path: {type: object, properties: {id: {type: integer, maximum: 9223372036854775807}}}, styles: {path.id: {style: matrix, explode: true}}}`, "",
+		},
+		{
+			"3.0.3", `parameters: [{name: p, in: query, schema: {type: object}}, {name: d, in: query, style: deepObject, schema: {}},
+				{name: e, in: query, allowEmptyValue: true, schema: {type: boolean}}, {name: j, in: query, content: {application/json: {schema: {type: array}}}}]`,
+			`{query: {type: object, properties: {p: {type: object}, d: {}, e: {type: boolean}, j: {type: array}}},
+				styles: {query.p: {style: form}, query.d: {style: deepObject}, query.e: {allow_empty: true}, query.j: {style: json}}}`, "",
+		},
+		{"3.0.3", `parameters: [{name: a, in: Query}]`, "", "parameters[0] is not checked: its field in is invalid; did you mean query?"},
+		{"3.0.3", `requestbody: {}`, "", "post.requestbody is ignored"},
+		{"3.0.3", `parameters: [{$ref: "https://a.test/p.yaml"}]`, "", "references to the network are not followed"},
+		{"3.0.3", `parameters: [{name: a, in: query, required: "true"}]`, `{query: {type: object, properties: {a: true}}}`, "required is ignored: it must be a bool"},
+		{"3.0.3", `parameters: [{name: a_b, in: header, required: true}]`, `{headers: {type: object, properties: {a_b: true}}}`, "is the header a_b, which Caddy drops"},
+		{
+			"3.0.3", `parameters: [{name: a, in: query, required: true, schema: {type: array, items: {type: object}}}]`,
+			`{query: {type: object, properties: {a: true}}}`, "only deepObject and JSON can serialize",
+		},
+		{
+			"3.0.3", `requestBody: {required: true, content: {application/json: &s {schema: {type: object}}, "text/json; v=1": *s, "application/*+json": *s, text/xml: *s,
+				application/json-patch+json: {schema: {type: array}}, image/png: {schema: {type: string, format: binary}}}}`,
+			`{body: {type: object}, content: {text/json: body, text/xml: true, image/png: true, application/json-patch+json: {type: array}}}`,
+			"[{paths./a/{id}.post.requestBody.content.text/xml is not checked, because only JSON and forms are}]",
+		},
+		{
+			"3.0.3", `requestBody: {content: {` + form + `: {schema: {properties: {a: {type: array}}}, encoding: {a: {style: pipeDelimited}}}}}`,
+			`{optional_body: true, content: {` + form + `: {properties: {a: {type: array}}}}, styles: {body.a: {style: pipeDelimited}}}`, "",
+		},
+		{"2.0", `parameters: [{name: b, in: body, required: true, schema: {type: object, x-nullable: true}}]`, `{openapi: true, body: {type: object, nullable: true}}`, ""},
+		{
+			"2.0", `parameters: [{name: c, in: query, type: array}, {name: t, in: query, type: array, collectionFormat: tsv}, {name: m, in: query, type: array, collectionFormat: multi}]`,
+			`{query: {type: object, properties: {c: {type: array}, t: {type: array}, m: {type: array}}}, styles: {query.c: {style: form, explode: false}, query.t: {style: tabDelimited}}}`, "",
+		},
+		{
+			"2.0", `consumes: [` + multi + `], parameters: [{name: f, in: formData, type: file, required: true}]`,
+			`{max_body: 32MiB, content: {` + multi + `: {type: object, required: [f], properties: {f: {type: string, format: binary}}}}}`, "accepts uploads of at most 32MiB",
+		},
+		{"2.0", `parameters: [{name: a, in: body, schema: {}}, {name: b, in: body, schema: {}}]`, "", "has a body that is not checked: multiple body parameters"},
 	} {
-		if _, err := Read(json.RawMessage(data), "default"); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %s", data, err, want)
+		use := "null"
+		if tt.options != "" {
+			use = "[{validate: " + tt.options + "}]"
 		}
+		operation := strings.ReplaceAll(tt.operation, "\t", " ")
+		checkUse(t, operation, read(t, tt.version, `paths: {"/a/{id}": {post: {`+operation+`}}}`), strings.ReplaceAll(use, "\t", " "), tt.warning)
 	}
-	found := read(t, "3.1.0", `paths: {/a*b: {get: {}}, /c: {post: {requestBody: {content: {application/json: {}}}}}}`)
-	got := fmt.Sprint(found.Warnings)
-	for _, want := range []string{"{paths./a*b.get cannot be a route: paths[0]", "{paths./c.post.requestBody.content.application/json has no schema, so the body is not checked}"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("got %s\nwant %s", got, want)
+}
+
+// An operation keeps its route and its other checks, whatever is wrong with a schema.
+func TestSchemas(t *testing.T) {
+	const named = `components: {schemas: {用户: {type: string}, 数量: {type: integer}, Pet: {discriminator: {propertyName: kind}},
+  Cat: {allOf: [{$ref: "#/components/schemas/Pet"}, {required: [lives]}]}}}`
+	for _, tt := range []struct{ version, schema, want, warning string }{
+		{"3.0.0", `{minimum: 1, exclusiveMinimum: true, maximum: 2, exclusiveMaximum: false}`, `{body: {exclusiveMinimum: 1, maximum: 2}}`, ""},
+		{"3.1.0", `{properties: {title: {const: null}, example: {required: [a, a]}}}`, `{body: {properties: {title: {const: null}, example: {required: [a]}}}}`, ""},
+		{"3.1.0", `{$ref: "#/components/schemas/用户", maxLength: 1}`, `{body: {$ref: "#/$defs/%E7%94%A8%E6%88%B7", maxLength: 1, $defs: {用户: {type: string}}}}`, ""},
+		{"3.0.0", `{$ref: "#/components/schemas/数量", maximum: 1}`, `{body: {$ref: "#/$defs/%E6%95%B0%E9%87%8F", $defs: {数量: {type: integer}}}}`, ""},
+		{"3.0.0", `{format: uri}`, `{openapi: true, body: {format: uri}}`, ""},
+		{"3.0.0", `{pattern: "^(?=a)"}`, `{openapi: true, body: {pattern: "^(?=a)"}}`, ""},
+		{"3.0.0", `{type: string, pattern: "("}`, `{body: {type: string}}`, "schema.pattern is not checked: it is not a valid regular expression"},
+		{"3.0.0", `{type: int, maximum: 1, required: true, minLength: "1"}`, `{body: {maximum: 1}}`, "schema.type is not checked"},
+		{"3.0.0", `{type: string, enum: [1, 2], minimum: 1}`, `{body: {type: string}}`, "schema.enum is not checked"},
+		{"3.0.0", `{items: {$ref: "#/nowhere"}}`, `{body: {items: {}}}`, "schema.items is not checked: it refers to #/nowhere, which is not in the document"},
+		// A subschema that accepts too much must not make its parent reject valid values.
+		{"3.0.0", `{oneOf: [{$ref: "http://a.test/a"}, {type: string}], not: {pattern: "("}}`, `{openapi: true, body: {anyOf: [{}, {type: string}]}}`, "network"},
+		{
+			"3.0.0", `{$ref: "#/components/schemas/Pet"}`, `{openapi: true, body: {$ref: "#/$defs/Pet", $defs: {Pet: {discriminator: {propertyName: kind, mapping: {Cat: "#/$defs/Cat"}}}, ` +
+				`Cat: {allOf: [{$ref: "#/$defs/2~1Pet"}, {required: [lives]}]}, 2/Pet: {}}}}`, "",
+		},
+		{
+			"3.0.0", `{oneOf: [{$ref: "#/components/schemas/Cat"}]}`, `{openapi: true, body: {allOf: [{anyOf: [{$ref: "#/$defs/Cat"}]}], ` +
+				`discriminator: {propertyName: kind, mapping: {Cat: "#/$defs/Cat"}}, $defs: {Cat: {allOf: [{$ref: "#/$defs/Pet"}, {required: [lives]}]}, Pet: {}}}}`, "",
+		},
+	} {
+		found := read(t, tt.version, named+"\npaths: {/a: {post: {requestBody: {required: true, content: {application/json: {schema: "+tt.schema+"}}}}}}")
+		checkUse(t, tt.schema, found, "[{validate: "+tt.want+"}]", tt.warning)
+	}
+}
+
+func TestLargeSchema(t *testing.T) {
+	var wide []string
+	for i := range 5000 {
+		wide = append(wide, fmt.Sprintf("property%d: {type: string}", i))
+	}
+	found := read(t, "3.1.0", `paths: {/a: {post: {requestBody: {required: true, content: {application/json: {schema: `+
+		`{required: [a], properties: {a: {properties: {id: {readOnly: true}, b: {properties: {`+strings.Join(wide, ", ")+`}}}}}}}}}}}}`)
+	const want = `[{validate: {openapi: true, body: {required: [a], properties: {a: {properties: {id: {readOnly: true}, b: true}}}}}}]`
+	checkUse(t, "a large schema", found, want, "values nested deeper than level 1 are not checked")
+
+	deep := strings.Repeat("{items: ", 300) + "{}" + strings.Repeat("}", 300)
+	found = read(t, "3.1.0", `paths: {/a: {post: {requestBody: {content: {application/json: {schema: `+deep+`}}}}}}`)
+	checkUse(t, "a deep schema", found, "null", "paths./a.post is not checked")
+}
+
+func TestFiles(t *testing.T) {
+	options := withFiles(t, map[string]string{
+		"ops/create.yaml":     `{requestBody: {required: true, content: {application/json: {schema: {$ref: "../../shared/Item.yaml"}}}}, responses: {200: {$ref: gone.yaml}}}`,
+		"../shared/Item.yaml": `{properties: {a: {$ref: "#/$defs/Item"}, b: {$ref: "#"}}, $defs: {Item: {type: string}}}`,
+	})
+	found := readWith(t, options, `{openapi: 3.1.0, paths: {/a: {post: {$ref: ops/create.yaml}}}}`)
+	const want = `[{validate: {body: {$ref: "#/$defs/Item", $defs: {Item: {properties: {a: {$ref: "#/$defs/2~1Item"}, b: {$ref: "#/$defs/Item"}}}, 2/Item: {type: string}}}}}]`
+	checkUse(t, "files", found, want, "")
+
+	options.Load = func(path string) (json.RawMessage, error) {
+		t.Errorf("loaded %s", path)
+		return nil, fs.ErrNotExist
+	}
+	for _, ref := range []string{"https://a.test/a", "//a.test/a", `\\a.test\a`, "%2F%2Fa.test/a", "file:///a", "/a.yaml"} {
+		if _, err := Read(jsonOf(t, `{openapi: 3.1.0, paths: {/a: {$ref: '`+ref+`'}}}`), options); err == nil || !strings.Contains(err.Error(), "is not a relative path") {
+			t.Errorf("%s: %v", ref, err)
 		}
 	}
 }
 
-// A document with a mistake is refused: its routes would check less than it says, or be missing.
-func TestRefused(t *testing.T) {
-	const body = `{post: {requestBody: {content: {application/json: {schema: %s}}}}}`
+func TestPaths(t *testing.T) {
+	const shelf = `{get: {parameters: [{name: name, in: path, schema: {type: string, pattern: "shelves/[^/]+"}}]}}`
+	for paths, want := range map[string]string{
+		`"/v1/{name=shelves/*/books/**}": {get: {}}`:            "[/v1/shelves/{name-part}/books/*]",
+		`"/v1/{name}": ` + shelf:                                "[/v1/shelves/{name-part} /v1/{name}]",
+		`"/v1/{name}": ` + shelf + `, "/v1/{other}": {get: {}}`: "[/v1/shelves/{name-part}][/v1/{other}]",
+		`"/{proxy+}": {get: {}}`:                                "[/*]",
+		`"/{id}/{id}": {get: {}}`:                               "[/{id}/{id-2}]",
+		`"/{y:[0-9]{4}}/{m}": {get: {}}`:                        "[/{y:[0-9]{4}}/{m}]",
+		`"/a#one": {get: {}}, "/a?two": {get: {}}`:              "[/a]",
+	} {
+		got := ""
+		for _, route := range read(t, "3.1.0", "paths: {"+paths+"}").Routes {
+			got += fmt.Sprint(route.Paths)
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", paths, got, want)
+		}
+	}
+	checkUse(t, "a query", read(t, "3.1.0", `paths: {"/a?b={b}": {get: {}}}`), "null", "has a query in its path")
+	found := read(t, "3.1.0", `paths: {"/{a}": {get: {parameters: [{name: a, in: path, schema: {type: integer}}]}}, "/{b}": {get: {}}, /c*d: {get: {}}}`)
+	checkUse(t, "one pattern", found, "null", "they share a route that checks neither")
+	if !found.Incomplete || !strings.Contains(found.Warnings[0].Problem, "cannot be a route") {
+		t.Errorf("got %+v", found)
+	}
+}
+
+func BenchmarkImport(b *testing.B) {
+	for _, count := range []int{1000, 10_000} {
+		paths := make([]string, count)
+		for i := range paths {
+			paths[i] = fmt.Sprintf(`"/p%d": {"post": {"operationId": "same", "parameters": [{"name": "n", "in": "query", "schema": {"type": "integer", "format": "x"}}],
+				"requestBody": {"content": {"application/json": {"schema": {"required": ["a%[1]d"], "properties": {"a%[1]d": {"type": "string"}}}}}}}}`, i)
+		}
+		data := json.RawMessage(`{"openapi": "3.1.0", "paths": {` + strings.Join(paths, ",") + `}}`)
+		b.Run(fmt.Sprint(count), func(b *testing.B) {
+			for b.Loop() {
+				found, err := Read(data, withFiles(b, nil))
+				if err != nil {
+					b.Fatal(err)
+				}
+				found.Merge(found.Routes)
+			}
+		})
+	}
+}
+
+// A description with a structural error is rejected: routes would be missing, or check less than it says.
+func TestRejected(t *testing.T) {
 	for paths, want := range map[string]string{
 		`{}`:                          "paths is missing or empty, so there is nothing to import",
 		`{orders: {get: {}}}`:         "paths.orders must begin with /",
 		`{/a: 1, /b: {get: 1}}`:       "paths./a must be an object\npaths./b.get must be an object",
 		`{/a: {gett: {}}}`:            "paths./a.gett is not a method; did you mean get?",
 		`{/a: {$ref: "#/paths/~1a"}}`: "paths./a refers to itself",
-		`{/a: {post: {requestBody: {contents: {}}}}}`:                                  "paths./a.post.requestBody has no content",
-		`{/a: {post: {requestBody: {$ref: "#/components/requestBodies/A"}}}}`:          "paths./a.post.requestBody refers to #/components/requestBodies/A, which is not in the document",
-		`{/a: {get: {parameters: [{$ref: "other.yaml#/a"}]}}}`:                         "paths./a.get.parameters[0] refers to other.yaml#/a, which is not in the document; combine the files into one first",
-		`{/a: {get: {parameters: [{name: a, in: query, schema: {$ref: "#/b"}}]}}}`:     "paths./a.get.parameters[0].schema refers to #/b, which is not in the document",
-		`{/a: ` + fmt.Sprintf(body, `{$ref: "#/b"}`) + `}`:                             "paths./a.post.requestBody.content.application/json.schema refers to #/b, which is not in the document",
-		`{/a: ` + fmt.Sprintf(body, `{properties: {c: {items: {$ref: "#/b"}}}}`) + `}`: "paths./a.post.requestBody.content.application/json.schema.properties.c.items refers to #/b, which is not in the document",
+		`{/a: {post: {requestBody: {contents: {}}}}}`:                         "paths./a.post.requestBody has no content",
+		`{/a: {post: {requestBody: {$ref: "#/components/requestBodies/A"}}}}`: "paths./a.post.requestBody refers to #/components/requestBodies/A, which is not in the document",
+		`{/a: {get: {parameters: [{$ref: "other.yaml#/a"}]}}}`:                "paths./a.get.parameters[0] refers to other.yaml#/a, which cannot be read: file does not exist",
 	} {
 		data, err := manifest.JSON([]byte("{openapi: 3.1.0, paths: " + paths + "}"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Read(data, "default"); err == nil || err.Error() != want {
+		if _, err := Read(data, withFiles(t, nil)); err == nil || err.Error() != want {
 			t.Errorf("%s: got %v\nwant %s", paths, err, want)
 		}
-	}
-}
-
-// What was added to routes by hand stays.
-func TestMerge(t *testing.T) {
-	found := read(t, "3.0.3", orders)
-	mine := &resource.Route{
-		Name: "mine", Namespace: "default", Paths: []string{"/v1/orders"}, Methods: []string{"GET"}, Modules: []string{"audit"}, Service: "other",
-		Use: json.RawMessage(`[{"ip":{"deny":"192.0.2.1"}},{"validate":{"query":{}},"when":"method('GET')"},{"module":"a<b"}]`),
-	}
-	both := &resource.Route{Name: "put-orders-id", Namespace: "default", Paths: []string{"/v1/orders/{n}", "/x"}, Methods: []string{"PUT"}}
-	other := &resource.Route{Name: "post-orders", Namespace: "default", Paths: []string{"/else"}, Methods: []string{"POST"}}
-	fresh := string(found.Routes[0].Use)
-	found.Merge([]*resource.Route{mine, both, other})
-	want := *mine
-	want.Use = json.RawMessage(`[{"ip":{"deny":"192.0.2.1"}},` + strings.TrimSuffix(strings.TrimPrefix(fresh, "["), "}]") + `,"when":"method('GET')"},{"module":"a<b"}]`)
-	if len(found.Routes) != 2 || found.Routes[1].Name != "post-orders-2" {
-		t.Fatalf("got %v", found.Routes)
-	}
-	if diff := cmp.Diff(&want, found.Routes[0]); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
-	}
-	if last := found.Warnings[len(found.Warnings)-1]; !strings.Contains(last.Problem, "the route put-orders-id also covers") {
-		t.Errorf("got %v", last)
 	}
 }

@@ -1,200 +1,199 @@
 package openapi
 
 import (
+	"encoding/json"
 	"maps"
-	"regexp"
+	"net/url"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 )
 
-// annotations are keywords that forbid nothing.
-var annotations = map[string]bool{
-	"title": true, "description": true, "default": true, "example": true, "examples": true, "deprecated": true, "readOnly": true,
-	"writeOnly": true, "xml": true, "externalDocs": true, "discriminator": true, "nullable": true, "$comment": true,
-}
-
-// foreign are keywords that mean something only where the schema stood.
-var foreign = map[string]bool{"$id": true, "$anchor": true, "$schema": true, "$dynamicRef": true, "$dynamicAnchor": true, "$vocabulary": true}
-
-// What the values of keywords are that have schemas in them.
+// Keywords whose values are schemas.
 var (
 	withOne  = []string{"items", "additionalProperties", "not", "contains", "propertyNames", "if", "then", "else", "unevaluatedItems", "unevaluatedProperties"}
 	withList = []string{"allOf", "anyOf", "oneOf", "prefixItems"}
-	withMap  = []string{"properties", "patternProperties", "dependentSchemas", "$defs"}
+	withMap  = []string{"properties", "patternProperties", "dependentSchemas"}
 )
 
-// odd are characters that have a meaning in references.
-var odd = regexp.MustCompile(`[^a-zA-Z0-9._-]+`)
+// annotations are keywords that reject nothing.
+var annotations = []string{
+	"title", "description", "summary", "default", "example", "examples", "deprecated", "writeOnly", "xml", "externalDocs", "$comment",
+	"$id", "$schema", "$anchor", "$dynamicAnchor", "$vocabulary", "$defs", "definitions", "collectionFormat",
+}
 
-// schemas makes JSON Schemas of those of a document. What they refer to comes with them.
+// lossy marks a converted schema that accepts more than the description does.
+const lossy = "x-lossy"
+
+// definition is a schema that others refer to. Converted schemas have it as the value of $ref and in mappings.
+type definition struct {
+	name   string // in $defs
+	schema any
+}
+
+func (d *definition) ref() string {
+	return "#/$defs/" + url.PathEscape(strings.NewReplacer("~", "~0", "/", "~1").Replace(d.name))
+}
+
+// MarshalJSON implements [json.Marshaler].
+func (d *definition) MarshalJSON() ([]byte, error) { return json.Marshal(d.ref()) }
+
+// variant is a definition, or the part of it that its subtypes inherit.
+type variant struct {
+	target
+	base bool
+}
+
+// schemas is the state of their conversion. Each definition is converted once, whichever operations use it.
 type schemas struct {
-	*reader
-	defs object
+	defs     map[variant]*definition
+	named    map[string]int      // how many definitions have a name
+	prefix   string              // of references to the named schemas of the main file
+	subtypes map[target][]string // the named schemas that include a schema with allOf
+	patterns map[string]error
 }
 
-// whole is a schema that can stand alone.
-func (s *schemas) whole(schema object) object {
-	if len(s.defs) > 0 {
-		schema["$defs"] = s.defs
+func (r *reader) indexSchemas(root node) {
+	r.schemas = schemas{
+		defs: map[variant]*definition{}, named: map[string]int{}, prefix: "#/components/schemas/",
+		subtypes: map[target][]string{}, patterns: map[string]error{},
 	}
-	return schema
+	all := root.member("components").member("schemas")
+	if r.swagger {
+		all, r.schemas.prefix = root.member("definitions"), "#/definitions/"
+	}
+	for _, name := range slices.Sorted(maps.Keys(all.object())) {
+		for _, part := range all.member(name).member("allOf").items() {
+			if _, parent, err := r.lookup("", part.member("$ref").text()); err == nil && parent != (target{}) {
+				r.schemas.subtypes[parent] = append(r.schemas.subtypes[parent], name)
+			}
+		}
+	}
 }
 
-// convert makes one schema. True is that which fits everything.
-func (s *schemas) convert(place string, node any) any {
-	from, ok := node.(object)
-	if !ok {
-		return node != false
+// named returns the reference to a named schema.
+func (r *reader) named(name string) string {
+	return r.schemas.prefix + url.PathEscape(strings.NewReplacer("~", "~0", "/", "~1").Replace(name))
+}
+
+// define converts the target of a reference. It returns nil after a warning. A subtype that inherits from a schema does
+// not need the discriminator, which would bring all other subtypes along.
+func (r *reader) define(from node, ref string, inherits bool) *definition {
+	n, at, err := r.lookup(from.file, ref)
+	if err != nil {
+		r.warn(from.place, "is not checked: it "+err.Error())
+		return nil
+	}
+	keywords := n.object()
+	key := variant{at, inherits && keywords["discriminator"] != nil && keywords["oneOf"] == nil && keywords["anyOf"] == nil}
+	if d := r.schemas.defs[key]; d != nil {
+		return d
+	}
+	d := &definition{name: strings.TrimSuffix(path.Base(at.file), path.Ext(at.file))}
+	if at.pointer != "" {
+		d.name = pointerEscapes.Replace(at.pointer[strings.LastIndexByte(at.pointer, '/')+1:])
+	}
+	for name := d.name; r.schemas.named[d.name] > 0; r.schemas.named[name]++ {
+		d.name = strconv.Itoa(r.schemas.named[name]+1) + "/" + name // a discriminator looks at the last segment
+	}
+	r.schemas.named[d.name], r.schemas.defs[key] = 1, d
+	if key.base {
+		keywords = maps.Clone(keywords)
+		delete(keywords, "discriminator")
+		n.value = keywords
+	}
+	d.schema = r.convert(n, &at)
+	return d
+}
+
+// convert returns a schema in the dialect of validate. at is set for a definition. What cannot be checked is left out,
+// with a warning.
+func (r *reader) convert(n node, at *target) any {
+	from := n.object()
+	if from == nil {
+		if allowed, ok := n.value.(bool); ok || n.value == nil {
+			return allowed || !ok
+		}
+		r.warn(n.place, "is not checked: it is not a schema")
+		return object{lossy: true}
 	}
 	to := object{}
+	if from["nullable"] == true || from["x-nullable"] == true {
+		to["nullable"] = true
+	}
+	if from["readOnly"] == true {
+		to["readOnly"] = true
+	}
 	if ref, ok := from["$ref"].(string); ok {
-		name, ok := s.define(place, ref)
-		if !ok {
-			return true
+		if d := r.define(n, ref, false); d != nil {
+			to["$ref"] = d
+		} else {
+			to[lossy] = true
 		}
-		to["$ref"] = "#/$defs/" + name
-		if s.v30 {
+		if !r.siblings {
 			return to
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(from)) {
-		value := from[name]
-		at := place + "." + name
+	for _, keyword := range slices.Sorted(maps.Keys(from)) {
+		value := n.member(keyword)
 		switch {
-		case foreign[name]:
-			s.warn(at, "is not supported and is ignored")
-		case name == "$ref", annotations[name], strings.HasPrefix(name, "x-"):
-		case slices.Contains(withOne, name):
-			to[name] = s.convert(at, value)
-		case slices.Contains(withList, name):
-			list, _ := value.([]any)
-			converted := make([]any, len(list))
-			for i, each := range list {
-				converted[i] = s.convert(at, each)
-			}
-			to[name] = converted
-		case slices.Contains(withMap, name):
-			members, _ := value.(object)
-			converted := make(object, len(members))
-			for member, each := range members {
-				converted[member] = s.convert(at+"."+member, each)
-			}
-			to[name] = converted
+		case keyword == "$ref" && value.text() != "", keyword == "nullable", keyword == "readOnly", strings.HasPrefix(keyword, "x-"),
+			slices.Contains(annotations, keyword), value.value == nil && keyword != "const":
+		case slices.Contains(withOne, keyword):
+			to[keyword] = r.convert(value, nil)
+		case slices.Contains(withList, keyword) && len(value.items()) > 0:
+			to[keyword] = r.convertList(value, keyword == "allOf" && at != nil && (len(value.items()) > 1 || from["properties"] != nil))
+		case keyword == "properties" && value.member("$ref").text() != "":
+			r.warn(value.place, "is not checked: a reference must stand for a schema, not for several")
+			to[lossy] = true
+		case slices.Contains(withMap, keyword) && value.object() != nil:
+			to[keyword] = r.convertMap(value, keyword, to)
+		case keyword == "discriminator":
+			r.discriminator(n, at, to)
 		default:
-			to[name] = value
+			if problem := r.assertion(keyword, from, to); problem != "" {
+				r.warn(value.place, "is not checked: "+problem)
+			}
 		}
 	}
-	s.withoutReadOnly(from, to)
-	if s.v30 {
-		modernize(from, to)
+	if to["oneOf"] != nil && to["anyOf"] == nil && from["discriminator"] == nil {
+		r.inheritDiscriminator(n, to)
+	}
+	if to[lossy] != nil && (to["patternProperties"] != nil || to["properties"] == nil && from["properties"] != nil) {
+		delete(to, "additionalProperties") // it would apply to the properties that were left out
 	}
 	return to
 }
 
-// define brings along what a schema refers to.
-func (s *schemas) define(place, ref string) (name string, ok bool) {
-	target, ok := s.lookup(ref)
-	if !ok {
-		s.refuse(place, notThere(ref))
-		return "", false
+func (r *reader) convertList(list node, inherits bool) (converted []any) {
+	for _, item := range list.items() {
+		converted = append(converted, r.convertReference(item, inherits))
 	}
-	name = odd.ReplaceAllString(strings.TrimPrefix(ref, "#/components/schemas/"), ".")
-	if _, ok := s.defs[name]; !ok {
-		s.defs[name] = true // for those that refer to themselves
-		s.defs[name] = s.convert(strings.ReplaceAll(strings.TrimPrefix(ref, "#/"), "/", "."), target)
-	}
-	return name, true
+	return converted
 }
 
-// withoutReadOnly does not require of requests what only answers have.
-func (s *schemas) withoutReadOnly(from, to object) {
-	required, ok := from["required"].([]any)
-	if !ok {
-		return
+// convertReference is like convert. With inherits, a plain reference leads to what a subtype inherits.
+func (r *reader) convertReference(n node, inherits bool) any {
+	if ref := n.member("$ref").text(); inherits && ref != "" && len(n.object()) == 1 {
+		if d := r.define(n, ref, true); d != nil {
+			return object{"$ref": d}
+		}
 	}
-	properties := child(from, "properties")
-	kept := slices.DeleteFunc(slices.Clone(required), func(name any) bool {
-		text, _ := name.(string)
-		property, _ := properties[text].(object)
-		return property["readOnly"] == true || s.direct(property)["readOnly"] == true
-	})
-	if to["required"] = kept; len(kept) == 0 {
-		delete(to, "required")
-	}
+	return r.convert(n, nil)
 }
 
-// modernize says in the words of JSON Schema what OpenAPI 3.0 has words of its own for.
-func modernize(from, to object) {
-	for limit, exclusive := range map[string]string{"minimum": "exclusiveMinimum", "maximum": "exclusiveMaximum"} {
-		if is, ok := from[exclusive].(bool); ok {
-			delete(to, exclusive)
-			if is && to[limit] != nil {
-				to[exclusive] = to[limit]
-				delete(to, limit)
+func (r *reader) convertMap(n node, keyword string, parent object) object {
+	members := object{}
+	for _, name := range slices.Sorted(maps.Keys(n.object())) {
+		if keyword == "patternProperties" {
+			if problem := r.checkPattern(name); problem != "" {
+				r.warn(n.member(name).place, "is not checked: "+problem)
+				parent[lossy] = true
+				continue
 			}
 		}
+		members[name] = r.convert(n.member(name), nil)
 	}
-	if from["nullable"] != true || to["type"] == nil {
-		return
-	}
-	to["type"] = []any{to["type"], "null"}
-	if list, ok := to["enum"].([]any); ok && !slices.Contains(list, nil) {
-		to["enum"] = append(slices.Clone(list), nil)
-	}
-}
-
-// direct is a schema without the references around it, and without an allOf of one.
-func (r *reader) direct(node any) object {
-	for range 10 {
-		found, _ := node.(object)
-		ref, isRef := found["$ref"].(string)
-		all, _ := found["allOf"].([]any)
-		switch {
-		case isRef:
-			node, _ = r.lookup(ref)
-		case len(all) == 1 && found["type"] == nil:
-			node = all[0]
-		default:
-			return found
-		}
-	}
-	return nil
-}
-
-// parameter is the schema of one in the query or in a header. Its type must be plain to see there, because
-// it arrives as text.
-func (s *schemas) parameter(place string, p object) any {
-	schema := maps.Clone(s.direct(p["schema"]))
-	if schema == nil {
-		if p["content"] != nil {
-			s.warn(place, "has a media type, so its value is not checked")
-		}
-		return p["schema"] == nil || s.convert(place+".schema", p["schema"]) != false
-	}
-	if items := s.direct(schema["items"]); items != nil {
-		schema["items"] = items
-	}
-	types, _ := schema["type"].([]any)
-	if schema["type"] != nil && types == nil {
-		types = []any{schema["type"]}
-	}
-	_, exploded := p["explode"]
-	separated := p["in"] == "header" || exploded && p["explode"] == false || p["style"] != nil && p["style"] != "form"
-	switch {
-	case slices.Contains(types, any("object")):
-		s.warn(place, "is an object, so its value is not checked")
-		return true
-	case slices.Contains(types, any("array")) && separated:
-		s.warn(place, "is a delimited list, so its value is not checked")
-		return true
-	case types == nil:
-		for name := range schema {
-			if !annotations[name] {
-				s.warn(place, "has no type, so its value is not checked")
-				break
-			}
-		}
-		return true
-	}
-	return s.convert(place+".schema", schema)
+	return members
 }

@@ -1,0 +1,121 @@
+package openapi
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+const (
+	// maxOptions bounds the options of validate, in bytes. The rest of a list use is left for other steps.
+	maxOptions = resource.MaxUseSize - 4<<10
+	// unlimited is the depth of an assembly that leaves nothing out.
+	unlimited = math.MaxInt
+)
+
+// deeper are the keywords whose subschemas apply to the members or items of a value.
+var deeper = []string{
+	"items", "prefixItems", "contains", "unevaluatedItems",
+	"properties", "patternProperties", "additionalProperties", "unevaluatedProperties", "propertyNames",
+}
+
+// assembly copies converted schemas together with the definitions that they need.
+type assembly struct {
+	depth int // members and items below this level are not checked
+	// loose leaves out the keywords that would reject valid values if a subschema accepts too much.
+	loose bool
+
+	lossy   bool // a schema accepts too much
+	cut     bool // depth has left something out
+	size    int  // a lower bound, in bytes; copying stops once it exceeds maxOptions
+	pending [][]*definition
+}
+
+// whole returns a schema that stands alone.
+func (a *assembly) whole(schema any) any {
+	a.pending = nil
+	root, defs := a.copy(schema, 0), object{}
+	// By level, so that each definition is copied where it is nearest to the root.
+	for level := 0; level < len(a.pending); level++ {
+		for i := 0; i < len(a.pending[level]); i++ {
+			if d := a.pending[level][i]; defs[d.name] == nil {
+				defs[d.name] = a.copy(d.schema, level)
+			}
+		}
+	}
+	if keywords, ok := root.(object); ok && len(defs) > 0 {
+		keywords["$defs"] = defs
+	}
+	return root
+}
+
+func (a *assembly) need(d *definition, level int) {
+	for len(a.pending) <= level {
+		a.pending = append(a.pending, nil)
+	}
+	a.pending[level] = append(a.pending[level], d)
+	a.size += len(d.name)
+}
+
+func (a *assembly) copy(schema any, level int) any {
+	from, ok := schema.(object)
+	if a.size += 2; !ok || a.size > maxOptions {
+		return schema != false
+	}
+	if level > a.depth {
+		a.cut = true
+		if slices.ContainsFunc(flatten(from), func(keywords object) bool { return keywords["readOnly"] == true }) {
+			return object{"readOnly": true}
+		}
+		return true
+	}
+	to := make(object, len(from))
+	for keyword, value := range from {
+		next := level
+		if slices.Contains(deeper, keyword) {
+			next++
+		}
+		list, _ := value.([]any)
+		a.size += len(keyword) + len(list)
+		switch {
+		case keyword == lossy:
+			a.lossy = true
+		case a.loose && slices.Contains([]string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"}, keyword):
+		case keyword == "discriminator" && level == a.depth: // it may depend on the schema of its property
+		case keyword == "discriminator":
+			mapping, _ := value.(object)["mapping"].(object) //nolint:forcetypeassert // as it was converted
+			for d := range maps.Values(mapping) {
+				a.need(d.(*definition), level) //nolint:forcetypeassert // as it was converted
+			}
+			to[keyword] = value
+		case keyword == "$ref":
+			a.need(value.(*definition), level) //nolint:forcetypeassert // as it was converted
+			to[keyword] = value
+		case slices.Contains(withOne, keyword):
+			to[keyword] = a.copy(value, next)
+		case slices.Contains(withList, keyword):
+			copied := make([]any, len(list))
+			for i, each := range list {
+				copied[i] = a.copy(each, next)
+			}
+			to[keyword] = copied
+		case slices.Contains(withMap, keyword):
+			members, _ := value.(object)
+			copied := make(object, len(members))
+			for name, each := range members {
+				a.size += len(name)
+				copied[name] = a.copy(each, next)
+			}
+			to[keyword] = copied
+		default:
+			to[keyword] = value
+		}
+	}
+	if a.loose && to["oneOf"] != nil {
+		to["anyOf"] = to["oneOf"]
+		delete(to, "oneOf")
+	}
+	return to
+}

@@ -1,0 +1,165 @@
+package openapi
+
+import (
+	"maps"
+	"mime"
+	"slices"
+	"strings"
+
+	"github.com/getkin/kin-openapi/openapi3"
+)
+
+const (
+	urlEncoded    = "application/x-www-form-urlencoded"
+	multipartForm = "multipart/form-data"
+
+	// sameAsBody stands for the option body in the option content.
+	sameAsBody = "body"
+	// maxUpload is the option max_body for multipart forms, which are held in memory to be checked.
+	maxUpload = "32MiB"
+)
+
+// mediaType returns a media type in lowercase and without parameters, or "" if it is invalid.
+func mediaType(text string) string {
+	text, _, _ = strings.Cut(text, ";")
+	media, _, err := mime.ParseMediaType(text)
+	if err != nil || !strings.Contains(media, "/") {
+		return ""
+	}
+	return media
+}
+
+func isJSON(media string) bool {
+	return strings.HasSuffix(media, "/json") || strings.HasSuffix(media, "+json")
+}
+
+func isForm(media string) bool { return media == urlEncoded || media == multipartForm }
+
+// addBody adds the checks for a request body.
+func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
+	required := body.Required
+	for _, key := range slices.Sorted(maps.Keys(body.Content)) {
+		content := body.Content[key]
+		s, ok := r.sourceOf(content.Schema.Value.Extensions)
+		if !ok {
+			required = r.addSwaggerForm(c, body.Content, content.Schema.Value)
+			break
+		}
+		media, schema := mediaType(key), r.convert(s.schema, nil)
+		switch isRange := strings.HasSuffix(media, "/*"); {
+		case media == "":
+			r.warn(s.place, "is not a media type, so other media types pass unchecked")
+			media, schema = "*/*", true
+		case s.schema.value == nil && (isJSON(media) || isForm(media)):
+			r.warn(s.place, "has no schema, so the body is not checked")
+		case anyString(schema) && (!isJSON(media) || isBinary(schema)):
+			schema = true
+		case isRange:
+			r.warn(s.place, "accepts any media type, but only JSON and forms are checked")
+		case isForm(media):
+			r.addEncoding(c, s, media, schema, content.Encoding)
+		case !isJSON(media):
+			r.warn(s.place, "is not checked, because only JSON and forms are")
+			schema = true
+		}
+		if other, ok := c.content[media]; ok && string(encode(other)) != string(encode(schema)) { // they differ in parameters
+			if schema = (object{"anyOf": []any{other, schema}}); !isJSON(media) && !isForm(media) {
+				schema = true
+			}
+		}
+		c.content[media] = schema
+	}
+	if !required && len(c.content) > 0 {
+		c.others["optional_body"] = true
+	}
+	if schema := c.content[multipartForm]; schema != nil && schema != true {
+		c.others["max_body"] = maxUpload
+		r.warn(place, "accepts uploads of at most "+maxUpload+" unless its route has another max_body")
+	}
+	c.extractBody()
+}
+
+// extractBody moves the schema for JSON to the option body, which stands for application/json and all types with +json.
+func (c *checks) extractBody() {
+	for _, media := range append([]string{"application/json"}, slices.Sorted(maps.Keys(c.content))...) {
+		if schema := c.content[media]; c.schemas["body"] == nil && schema != nil && schema != true && (isJSON(media) || media == "*/*") {
+			c.schemas["body"] = schema
+		}
+	}
+	if c.schemas["body"] == nil {
+		return
+	}
+	body := string(encode(c.schemas["body"]))
+	other := c.content["application/*+json"] != nil && string(encode(c.content["application/*+json"])) != body
+	for media, schema := range c.content {
+		switch {
+		case string(encode(schema)) != body:
+		case media == "application/json", strings.HasSuffix(media, "+json") && !other:
+			delete(c.content, media)
+		default:
+			c.content[media] = sameAsBody
+		}
+	}
+}
+
+func isBinary(schema any) bool {
+	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
+		return keywords["format"] == "binary" || slices.ContainsFunc(flatten(keywords["items"]), func(item object) bool { return item["format"] == "binary" })
+	})
+}
+
+// addEncoding adds the styles of the fields of a form.
+func (r *reader) addEncoding(c *checks, s source, media string, schema any, encodings openapi3.Encodings) {
+	for _, keywords := range flatten(schema) {
+		properties, _ := keywords["properties"].(object)
+		for _, name := range slices.Sorted(maps.Keys(properties)) {
+			property, encoding := properties[name], encodings[name]
+			if encoding == nil {
+				encoding = new(openapi3.Encoding)
+			}
+			var style object
+			switch {
+			case isJSON(mediaType(encoding.ContentType)):
+				if allows(property, "array") && !nested(property) { // objects are JSON anyway
+					style = object{"style": "json"}
+				}
+			case media == urlEncoded || encoding.Style != "" || encoding.Explode != nil:
+				_, style = r.style(source{place: s.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property)
+			}
+			if style != nil {
+				c.styles["body."+name] = style
+			}
+		}
+	}
+}
+
+// addSwaggerForm adds the form that the library has made of formData parameters, and reports whether it is required.
+func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *openapi3.Schema) (required bool) {
+	properties := object{}
+	for _, name := range slices.Sorted(maps.Keys(form.Properties)) {
+		s, _ := r.sourceOf(form.Properties[name].Value.Extensions)
+		schema, style := r.style(s, "body", "", nil, r.convert(s.schema, nil))
+		if isBinary(schema) {
+			style = nil
+		}
+		if form.Properties[name].Value.AllowEmptyValue {
+			style = merged(style, object{"allow_empty": true})
+		}
+		if properties[name] = schema; style != nil {
+			c.styles["body."+name] = style
+		}
+	}
+	schema := object{"type": "object", "properties": properties}
+	if len(form.Required) > 0 {
+		schema["required"] = form.Required
+	}
+	for key := range content {
+		if media := mediaType(key); isForm(media) {
+			c.content[media] = schema
+		}
+	}
+	if len(c.content) == 0 { // consumes is often set only for the JSON of other operations
+		c.content[urlEncoded], c.content[multipartForm] = schema, schema
+	}
+	return len(form.Required) > 0
+}

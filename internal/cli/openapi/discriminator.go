@@ -1,0 +1,121 @@
+package openapi
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// discriminator converts that keyword. For a schema that subtypes include with allOf, it adds them to the mapping.
+func (r *reader) discriminator(schema node, at *target, to object) {
+	property := propertyOf(schema)
+	if property == "" {
+		r.warn(schema.member("discriminator").place, "is ignored: it has no propertyName")
+		return
+	}
+	mapping := object{}
+	for _, entry := range r.mappingOf(schema) {
+		d := r.define(entry.node, entry.ref, false)
+		if d == nil {
+			to[lossy] = true
+			return
+		}
+		mapping[entry.value] = d
+	}
+	if at != nil && schema.member("oneOf").value == nil && schema.member("anyOf").value == nil {
+		seen := map[string]bool{}
+		for queue := slices.Clone(r.schemas.subtypes[*at]); len(queue) > 0; queue = queue[1:] {
+			name := queue[0]
+			if seen[name] {
+				continue
+			}
+			seen[name] = true
+			subtype, where, _ := r.lookup("", r.named(name))
+			queue = append(queue, r.schemas.subtypes[where]...)
+			if value := valueOf(subtype, name); mapping[value] == nil {
+				mapping[value] = r.define(subtype, r.named(name), false)
+			}
+		}
+	}
+	converted := object{"propertyName": property}
+	if len(mapping) > 0 {
+		converted["mapping"] = mapping
+	}
+	to["discriminator"] = converted
+}
+
+// propertyOf returns the name of a schema's discriminator property, or "".
+func propertyOf(schema node) string {
+	n := schema.member("discriminator")
+	return cmp.Or(n.text(), n.member("propertyName").text())
+}
+
+// valueOf returns the value that selects a subtype without a mapping.
+func valueOf(subtype node, name string) string {
+	return cmp.Or(subtype.member("x-discriminator-value").text(), subtype.member("x-ms-discriminator-value").text(), name)
+}
+
+// mapped is an entry of a discriminator's mapping.
+type mapped struct {
+	node       node
+	value, ref string
+}
+
+func (r *reader) mappingOf(schema node) (all []mapped) {
+	mapping := schema.member("discriminator").member("mapping")
+	for _, value := range slices.Sorted(maps.Keys(mapping.object())) {
+		entry := mapping.member(value)
+		ref := entry.text()
+		if _, _, err := r.lookup("", r.named(ref)); err == nil || !strings.ContainsAny(ref, "#/.") {
+			ref, entry.file = r.named(ref), ""
+		}
+		all = append(all, mapped{entry, value, ref})
+	}
+	return all
+}
+
+// inheritDiscriminator rewrites a oneOf whose alternatives all extend schemas with the same discriminator, as springdoc
+// writes it. Otherwise most objects would match several of them, and be rejected.
+func (r *reader) inheritDiscriminator(schema node, to object) {
+	property, mapping := "", object{}
+	for _, alternative := range schema.member("oneOf").items() {
+		ref := alternative.member("$ref").text()
+		subtype, at, err := r.lookup(alternative.file, ref)
+		parent := r.discriminating(subtype)
+		if ref == "" || err != nil || parent.value == nil || property != "" && property != propertyOf(parent) {
+			return
+		}
+		d := r.define(alternative, ref, false)
+		property = propertyOf(parent)
+		if value := valueOf(subtype, d.name[strings.LastIndexByte(d.name, '/')+1:]); mapping[value] == nil {
+			mapping[value] = d
+		}
+		for _, entry := range r.mappingOf(parent) {
+			if _, where, _ := r.lookup(entry.node.file, entry.ref); where == at {
+				mapping[entry.value] = d
+			}
+		}
+	}
+	all, _ := to["allOf"].([]any)
+	to["allOf"], to["discriminator"] = append(all, object{"anyOf": to["oneOf"]}), object{"propertyName": property, "mapping": mapping}
+	delete(to, "oneOf")
+}
+
+// discriminating returns the nearest schema with a discriminator among a schema and those that it includes.
+func (r *reader) discriminating(schema node) node {
+	seen := map[target]bool{}
+	for queue := []node{schema}; len(queue) > 0; queue = queue[1:] {
+		n := queue[0]
+		if propertyOf(n) != "" {
+			return n
+		}
+		queue = append(queue, n.member("allOf").items()...)
+		if ref := n.member("$ref").text(); ref != "" {
+			if parent, at, err := r.lookup(n.file, ref); err == nil && !seen[at] {
+				queue, seen[at] = append(queue, parent), true
+			}
+		}
+	}
+	return node{}
+}

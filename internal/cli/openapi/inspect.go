@@ -1,0 +1,52 @@
+package openapi
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// flatten returns a converted schema and those that can apply to the same value.
+func flatten(schema any) (all []object) {
+	seen := map[*definition]bool{}
+	for queue := []any{schema}; len(queue) > 0; queue = queue[1:] {
+		keywords, _ := queue[0].(object)
+		all = append(all, keywords)
+		if d, ok := keywords["$ref"].(*definition); ok && !seen[d] {
+			queue, seen[d] = append(queue, d.schema), true
+		}
+		for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
+			list, _ := keywords[keyword].([]any)
+			queue = append(queue, list...)
+		}
+	}
+	return all
+}
+
+// allows reports whether a converted schema names a type.
+func allows(schema any, typ string) bool {
+	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
+		list, _ := keywords["type"].([]any)
+		return keywords["type"] == typ || slices.Contains(list, any(typ)) || typ == "object" && keywords["type"] == nil && keywords["properties"] != nil
+	})
+}
+
+// nested reports whether a converted schema is that of an array of arrays or objects.
+func nested(schema any) bool {
+	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
+		return allows(keywords["items"], "object") || allows(keywords["items"], "array")
+	})
+}
+
+// anyString reports whether a converted schema accepts every string.
+func anyString(schema any) bool {
+	return schema != false && !slices.ContainsFunc(flatten(schema), func(keywords object) bool {
+		for keyword, value := range keywords {
+			switch {
+			case keyword == "type" && value == "string", keyword == "format" && value == "binary", keyword == "minLength" && value == json.Number("0"):
+			case !slices.Contains([]string{"$ref", "allOf", "nullable", "readOnly", lossy}, keyword):
+				return true
+			}
+		}
+		return false
+	})
+}

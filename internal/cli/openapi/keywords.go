@@ -1,0 +1,187 @@
+package openapi
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+var (
+	types   = []string{"string", "number", "integer", "boolean", "array", "object", "null"}
+	numeric = []string{"minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"}
+
+	// checkedFormats are those that validate asserts.
+	checkedFormats = []string{
+		"date", "date-time", "time", "duration", "email", "hostname", "ipv4", "ipv6", "uri", "uri-reference", "uri-template",
+		"iri", "iri-reference", "uuid", "json-pointer", "relative-json-pointer", "semver",
+	}
+	// annotatingFormats only say how programs store or show a value.
+	annotatingFormats = []string{
+		"", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float", "double", "decimal", "byte", "password",
+		"string", "text", "integer", "boolean",
+	}
+)
+
+// assertion copies a keyword that has no subschemas. If it cannot be checked, it returns the reason.
+func (r *reader) assertion(keyword string, from, to object) (problem string) {
+	value := from[keyword]
+	text, isText := value.(string)
+	number, isNumber := value.(json.Number)
+	flag, isFlag := value.(bool)
+	binary := from["format"] == "binary" || from["type"] == "file" || from["contentMediaType"] != nil && from["contentEncoding"] == nil
+	switch keyword {
+	case "type":
+		if text == "file" {
+			to["format"], value = "binary", "string"
+		}
+		listed, ok := distinct(value)
+		if problem = unless(ok && len(listed) > 0 && !slices.ContainsFunc(listed, func(typ any) bool {
+			return !slices.Contains(types, typ.(string)) //nolint:forcetypeassert // distinct returns strings
+		}), "it is not a type of JSON Schema"); !isText {
+			value = listed
+		}
+	case "format":
+		switch {
+		case slices.Contains(annotatingFormats, text):
+			return ""
+		case text != "binary" && !slices.Contains(checkedFormats, text):
+			return "it is an unknown format"
+		}
+	case "contentMediaType", "contentEncoding", "contentSchema":
+		if binary && from["format"] == nil {
+			to["format"] = "binary"
+		}
+		return unless(keyword != "contentSchema", "the content of strings is not read")
+	case "required":
+		var ok bool
+		if value, ok = distinct(value); isFlag && !flag || ok && len(value.([]any)) == 0 { //nolint:forcetypeassert // see distinct
+			return ""
+		}
+		problem = unless(ok && !isText, "it must be a list of names")
+	case "dependentRequired":
+		members, ok := value.(object)
+		for _, names := range members {
+			list, _ := names.([]any)
+			unique, valid := distinct(names)
+			ok = ok && valid && len(unique) == len(list)
+		}
+		problem = unless(ok, "it must have lists of names")
+	case "enum":
+		list, _ := value.([]any)
+		problem = unless(len(list) > 0 && !slices.ContainsFunc(list, func(v any) bool { return !fits(v, from["type"]) }), "it must list values of the schema's type")
+	case "const":
+	case "pattern":
+		if problem = unless(isText, "it must be a string"); isText {
+			problem = r.checkPattern(text)
+		}
+	case "exclusiveMinimum", "exclusiveMaximum":
+		if isFlag { // before version 3.1, it modifies the limit
+			return ""
+		}
+		problem = unless(isNumber, "it must be a number")
+	case "minimum", "maximum":
+		if exclusive := "exclusiveM" + keyword[1:]; from[exclusive] == true {
+			keyword = exclusive
+		}
+		problem = unless(isNumber, "it must be a number")
+	case "multipleOf":
+		factor, _ := number.Float64()
+		problem = unless(factor > 0, "it must be a positive number")
+	case "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties", "minContains", "maxContains":
+		count, err := number.Float64()
+		if strings.HasPrefix(keyword, "max") && count >= 1<<31-1 { // how generators write "no limit"
+			return ""
+		}
+		problem = unless(err == nil && count >= 0 && count == float64(int32(count)), "it must be an integer that is not negative")
+		value = json.Number(strconv.Itoa(int(count)))
+	case "uniqueItems":
+		if isFlag && !flag {
+			return ""
+		}
+		problem = unless(isFlag, "it must be true or false")
+	case "$dynamicRef", "$recursiveRef":
+		problem = "only $ref is supported"
+	default:
+		if !slices.Contains(slices.Concat(withList, withMap), keyword) {
+			return "it is an unknown keyword"
+		}
+		problem = "it must hold schemas"
+	}
+	if (from["type"] == "string" || from["type"] == "array") && slices.Contains(numeric, keyword) {
+		return "it applies only to numbers"
+	}
+	if binary && slices.Contains([]string{"minLength", "maxLength", "pattern"}, keyword) {
+		problem = "the content of files is not read"
+	}
+	if problem != "" {
+		keyword, value = lossy, true
+	}
+	to[keyword] = value
+	return problem
+}
+
+func unless(ok bool, problem string) string {
+	if ok {
+		return ""
+	}
+	return problem
+}
+
+// distinct returns a string or a list of strings as a list without duplicates.
+func distinct(value any) (unique []any, ok bool) {
+	list, ok := value.([]any)
+	if !ok {
+		list = []any{value}
+	}
+	seen := map[string]bool{}
+	for _, each := range list {
+		text, ok := each.(string)
+		if !ok {
+			return nil, false
+		}
+		if !seen[text] {
+			unique, seen[text] = append(unique, text), true
+		}
+	}
+	return unique, true
+}
+
+// fits reports whether a value of an enum can have a type. If not, no request could use it.
+func fits(value, typ any) bool {
+	name, _ := typ.(string)
+	if !slices.Contains(types, name) {
+		return true
+	}
+	switch value.(type) {
+	case string:
+		return name == "string"
+	case json.Number:
+		return name == "number" || name == "integer"
+	case bool:
+		return name == "boolean"
+	case []any:
+		return name == "array"
+	case object:
+		return name == "object"
+	}
+	return true
+}
+
+// checkPattern returns the reason why a pattern cannot be used, or "".
+func (r *reader) checkPattern(pattern string) string {
+	if strings.HasPrefix(pattern, "/^") {
+		return "it would match nothing; remove the slashes around it"
+	}
+	err, known := r.schemas.patterns[pattern]
+	if !known {
+		err = resource.CheckECMAScriptPattern(pattern)
+		r.schemas.patterns[pattern] = err
+	}
+	if err != nil {
+		return "it is not a valid regular expression: " + err.Error()
+	}
+	return ""
+}

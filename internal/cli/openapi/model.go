@@ -1,0 +1,260 @@
+package openapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/getkin/kin-openapi/openapi2"
+	"github.com/getkin/kin-openapi/openapi2conv"
+	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// This file turns a description of any version into kin-openapi's model of version 3. The library gets only what
+// describes requests, one operation at a time: it would reject a whole description for an error in a response or an
+// example. Schemas bypass it, because it rounds their numbers to float64. In the model, the extension sourceKey stands
+// for them.
+
+const sourceKey = "x-source"
+
+// source is a parameter or a schema as the description has it.
+type source struct {
+	place            string
+	schema           node
+	collectionFormat string // Swagger 2.0; the library drops the default, tsv, and that of forms and headers
+}
+
+// The fields of objects that the library reads, each with a value of its type, and those that do not matter for requests.
+var (
+	parameterFields = object{"name": "", "in": "", "required": false, "style": "", "explode": false, "allowEmptyValue": false}
+	encodingFields  = object{"contentType": "", "style": "", "explode": false}
+	schemeFields    = object{"type": "", "name": "", "in": "", "scheme": "", "bearerFormat": "", "openIdConnectUrl": ""}
+
+	otherOperationFields = []string{
+		"operationId", "parameters", "requestBody", "security", "servers", "tags", "summary", "description", "externalDocs",
+		"responses", "callbacks", "deprecated", "consumes", "produces", "schemes",
+	}
+	otherParameterFields = []string{
+		"name", "in", "required", "style", "explode", "allowEmptyValue", "schema", "content", "description", "deprecated",
+		"example", "examples", "allowReserved", "collectionFormat",
+	}
+)
+
+// pick copies some fields of an object.
+func (r *reader) pick(from node, fields object) object {
+	to := object{}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		switch value := from.object()[name]; {
+		case value == nil:
+		case reflect.TypeOf(value) == reflect.TypeOf(fields[name]):
+			to[name] = value
+		default:
+			r.warn(from.member(name).place, fmt.Sprintf("is ignored: it must be a %T", fields[name]))
+		}
+	}
+	return to
+}
+
+func (r *reader) warnUnknown(n node, known []string) {
+	for _, name := range slices.Sorted(maps.Keys(n.object())) {
+		if !slices.Contains(known, name) && !strings.HasPrefix(name, "x-") {
+			r.warn(n.member(name).place, "is ignored: it is an unknown field")
+		}
+	}
+}
+
+// remember returns the extension that stands for a source.
+func (r *reader) remember(s source) object {
+	r.sources = append(r.sources, s)
+	return object{sourceKey: len(r.sources) - 1}
+}
+
+func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
+	index, ok := extensions[sourceKey].(float64)
+	if ok {
+		s = r.sources[int(index)]
+	}
+	return s, ok
+}
+
+// head returns the model of the servers and the security of a description.
+func (r *reader) head(root node) (*openapi3.T, error) {
+	schemes, from := object{}, root.member("components").member("securitySchemes")
+	if r.swagger {
+		from = root.member("securityDefinitions")
+	}
+	var security any
+	if r.options.Security {
+		security = root.member("security").value
+		for _, name := range slices.Sorted(maps.Keys(from.object())) {
+			scheme := r.pick(r.follow(from.member(name), true), schemeFields)
+			scheme["flow"], schemes[name] = "implicit", scheme // the flow does not matter, but the library needs one
+		}
+	} else if len(from.object())+len(root.member("security").items()) > 0 {
+		r.warn("security", "is not imported; pass --security, or use a policy such as jwt or oidc")
+	}
+	if !r.swagger {
+		doc := new(openapi3.T)
+		return doc, json.Unmarshal(encode(object{
+			"servers": r.servers(root.member("servers")), "security": security, "components": object{"securitySchemes": schemes},
+		}), doc)
+	}
+	outline := r.pick(root, object{"host": "", "basePath": ""})
+	outline["security"], outline["securityDefinitions"] = security, schemes
+	if strings.Contains(root.member("host").text(), "/") {
+		r.warn("host", "is ignored: it must have no scheme and no path")
+		delete(outline, "host")
+	}
+	if listed := texts(root.member("schemes")); slices.Contains(listed, "http") && !slices.Contains(listed, "https") {
+		outline["schemes"] = []string{"http"}
+	}
+	var old openapi2.T
+	if err := json.Unmarshal(encode(outline), &old); err != nil {
+		return nil, err
+	}
+	return openapi2conv.ToV3(&old)
+}
+
+func (r *reader) servers(list node) (servers []object) {
+	for _, server := range list.items() {
+		variables := object{}
+		for name := range server.member("variables").object() {
+			variables[name] = object{"default": fmt.Sprint(server.member("variables").member(name).member("default").value)}
+		}
+		servers = append(servers, object{"url": server.member("url").text(), "variables": variables})
+	}
+	return servers
+}
+
+// texts returns the strings in a list.
+func texts(list node) (all []string) {
+	for _, item := range list.items() {
+		if text, ok := item.value.(string); ok {
+			all = append(all, text)
+		}
+	}
+	return all
+}
+
+// operation returns the model of an operation, with the parameters of its path.
+func (r *reader) operation(op, ofPath node) (*openapi3.Operation, error) {
+	r.warnUnknown(op, otherOperationFields)
+	outline := object{"operationId": op.member("operationId").text()}
+	if r.options.Security {
+		outline["security"] = op.member("security").value
+	}
+	var parameters []object
+	seen := map[[2]any]bool{}
+	for _, list := range []node{op.member("parameters"), ofPath} {
+		if _, ok := list.value.([]any); !ok && list.value != nil {
+			r.warn(list.place, "is ignored: it must be a list")
+		}
+		for _, n := range list.items() {
+			p := r.parameter(r.follow(n, true))
+			if p == nil {
+				continue
+			}
+			key := [2]any{p["in"], p["name"]}
+			if p["in"] == "header" {
+				key[1] = strings.ToLower(fmt.Sprint(p["name"]))
+			}
+			if !seen[key] {
+				parameters, seen[key] = append(parameters, p), true
+			}
+		}
+	}
+	outline["parameters"] = parameters
+	if r.swagger {
+		return r.swaggerOperation(op, outline)
+	}
+	if body := op.member("requestBody"); body.value != nil {
+		if body = r.follow(body, true); body.value != nil {
+			outline["requestBody"] = r.requestBody(body)
+		}
+	}
+	model := new(openapi3.Operation)
+	return model, json.Unmarshal(encode(outline), model)
+}
+
+func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation, error) {
+	if op.member("requestBody").value != nil {
+		r.warn(op.member("requestBody").place, "is ignored: Swagger 2.0 has a parameter with in: body instead")
+	}
+	var old openapi2.Operation
+	if err := json.Unmarshal(encode(outline), &old); err != nil {
+		return nil, err
+	}
+	old.Consumes = texts(op.member("consumes"))
+	model, err := openapi2conv.ToV3Operation(new(openapi3.Components), nil, &old, r.consumes)
+	if err != nil {
+		r.warn(op.place, "has a body that is not checked: "+err.Error())
+		old.Parameters = slices.DeleteFunc(old.Parameters, func(p *openapi2.Parameter) bool { return p.In == "body" || p.In == "formData" })
+		return openapi2conv.ToV3Operation(new(openapi3.Components), nil, &old, r.consumes)
+	}
+	return model, nil
+}
+
+// parameter returns the outline of a parameter, or nil.
+func (r *reader) parameter(n node) object {
+	if n.value == nil {
+		return nil
+	}
+	p := r.pick(n, parameterFields)
+	locations := []string{"query", "header", "path", "cookie"}
+	if r.swagger {
+		locations = []string{"query", "header", "path", "body", "formData"}
+	}
+	switch in := n.member("in").text(); {
+	case !slices.Contains(locations, in):
+		r.warn(n.place, "is not checked: its field in is invalid"+resource.Hint(in, "the locations are", locations))
+		return nil
+	case n.member("name").text() == "" && in != "body":
+		r.warn(n.place, "is not checked: it has no name")
+		return nil
+	}
+	s := source{place: n.place, schema: n.member("schema")}
+	switch {
+	case r.swagger && p["in"] == "body":
+		p["schema"] = r.remember(s)
+	case r.swagger && s.schema.value == nil: // the parameter is its own schema
+		keywords := maps.Clone(n.object())
+		maps.DeleteFunc(keywords, func(name string, _ any) bool { return slices.Contains(otherParameterFields, name) })
+		s.schema, s.collectionFormat = node{keywords, n.file, n.place}, cmp.Or(n.member("collectionFormat").text(), "csv")
+	case !r.swagger:
+		r.warnUnknown(n, otherParameterFields)
+		if content := n.member("content"); s.schema.value == nil && content.value != nil {
+			p["content"] = r.content(content)
+		}
+	}
+	maps.Copy(p, r.remember(s))
+	return p
+}
+
+func (r *reader) requestBody(n node) object {
+	body := r.pick(n, object{"required": false})
+	if content := n.member("content"); content.object() == nil {
+		r.reject(n.place, "has no content")
+	} else {
+		body["content"] = r.content(content)
+	}
+	return body
+}
+
+func (r *reader) content(n node) object {
+	content := object{}
+	for _, name := range slices.Sorted(maps.Keys(n.object())) {
+		media, encoding := n.member(name), object{}
+		for _, field := range slices.Sorted(maps.Keys(media.member("encoding").object())) {
+			encoding[field] = r.pick(media.member("encoding").member(field), encodingFields)
+		}
+		r.warnUnknown(media, []string{"schema", "encoding", "example", "examples"})
+		content[name] = object{"schema": r.remember(source{place: media.place, schema: media.member("schema")}), "encoding": encoding}
+	}
+	return content
+}

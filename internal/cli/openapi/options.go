@@ -1,0 +1,218 @@
+package openapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// checks are the options of validate for an operation, with converted schemas.
+type checks struct {
+	schemas map[string]any // by option
+	content map[string]any // by media type: a schema, or sameAsBody
+	styles  object
+	others  object
+}
+
+// optionOf has the option of validate for each location of parameters.
+var optionOf = map[string]string{"query": "query", "header": "headers", "path": "path", "cookie": "cookies"}
+
+// stylesOf has the styles that OpenAPI defines for each option, the default first.
+var stylesOf = map[string][]string{
+	"path": {"simple", "label", "matrix"}, "headers": {"simple"}, "cookies": {"form"},
+	"query": {"form", "spaceDelimited", "pipeDelimited", "deepObject"}, "body": {"form", "spaceDelimited", "pipeDelimited", "deepObject"},
+}
+
+// collectionFormats has the styles for Swagger 2.0 that are not the default.
+var collectionFormats = map[string]string{"ssv": "spaceDelimited", "pipes": "pipeDelimited", "tsv": "tabDelimited"}
+
+// validate returns the options of that policy for an operation, or nil. inPath are the path parameters of the route, and
+// credentials the fields that authentication removes.
+func (r *reader) validate(place string, op *openapi3.Operation, inPath, credentials map[string]bool) json.RawMessage {
+	c := &checks{schemas: object{}, content: object{}, styles: object{}, others: object{}}
+	for _, ref := range op.Parameters {
+		p := ref.Value
+		option, name := optionOf[p.In], p.Name
+		if p.In == "header" {
+			name = strings.ToLower(name)
+		}
+		ignored := p.In == "header" && slices.Contains([]string{"accept", "content-type", "authorization"}, name) // says the specification
+		if !ignored && !credentials[option+"."+name] && (p.In != "path" || inPath[name]) {
+			r.addParameter(c, option, name, p)
+		}
+	}
+	if op.RequestBody != nil {
+		r.addBody(c, place, op.RequestBody.Value)
+	}
+	if len(c.schemas)+len(c.content) == 0 {
+		return nil
+	}
+	// Without the option, a DELETE request needs no body.
+	return r.assemble(place, c, strings.HasSuffix(place, ".delete") && op.RequestBody != nil && c.others["optional_body"] == nil)
+}
+
+func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
+	s, _ := r.sourceOf(p.Extensions)
+	schema := r.convert(s.schema, nil)
+	var style object
+	if len(p.Content) > 0 {
+		media := slices.Min(slices.Collect(maps.Keys(p.Content)))
+		inner, _ := r.sourceOf(p.Content[media].Schema.Value.Extensions)
+		if schema = r.convert(inner.schema, nil); isJSON(mediaType(media)) {
+			style = object{"style": "json"}
+		} else if !allows(schema, "string") {
+			r.warn(s.place, "is not checked: its media type is not JSON")
+			schema = true
+		}
+	} else {
+		schema, style = r.style(s, option, p.Style, p.Explode, schema)
+	}
+	if option == "path" && style == nil && anyString(schema) {
+		return
+	}
+	if p.AllowEmptyValue && option == "query" && (style != nil || !anyString(schema)) {
+		style = merged(style, object{"allow_empty": true})
+	}
+	if style != nil {
+		c.styles[option+"."+name] = style
+	}
+	part, ok := c.schemas[option].(object)
+	if !ok {
+		part = object{"type": "object", "properties": object{}}
+		c.schemas[option] = part
+	}
+	part["properties"].(object)[name] = schema //nolint:forcetypeassert // see above
+	required := p.Required && option != "path" // the route has matched it
+	switch {
+	case option == "headers" && strings.ContainsAny(name, "_."):
+		r.warn(s.place, fmt.Sprintf("is the header %s, which Caddy drops unless the global option servers lists it in expected_underscore_headers "+
+			"or expected_dot_headers; it is checked only if it arrives", name))
+	case option == "headers" && required && slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name):
+		r.warn(s.place, "is not required: the header depends on the HTTP version")
+	case required && schema == true && nested(r.convert(s.schema, nil)): // its fields can have any names
+	case required:
+		names, _ := part["required"].([]any)
+		part["required"] = append(names, name)
+	}
+}
+
+func merged(a, b object) object {
+	maps.Copy(b, a)
+	return b
+}
+
+// style returns the entry in the option styles for a field, or nil if it needs none. The schema that it returns accepts
+// everything if the serialization is undefined.
+func (r *reader) style(s source, option, name string, explode *bool, schema any) (any, object) {
+	standard := stylesOf[option][0]
+	name = cmp.Or(name, standard)
+	if !slices.Contains(stylesOf[option], name) {
+		r.warn(s.place, "is not checked: its style is invalid"+resource.Hint(name, "the styles are", stylesOf[option]))
+		return true, nil
+	}
+	if s.collectionFormat != "" && allows(schema, "array") {
+		name, explode = cmp.Or(collectionFormats[s.collectionFormat], standard), new(s.collectionFormat == "multi")
+	}
+	exploded := *cmp.Or(explode, new(name == "form"))
+	switch isObject := allows(schema, "object"); {
+	case name == "deepObject":
+		return schema, object{"style": name}
+	case nested(schema) && option != "body":
+		r.warn(s.place, "is not checked: only deepObject and JSON can serialize a list of lists or objects")
+		return true, nil
+	case name == "label" || name == "matrix", isObject:
+	case !allows(schema, "array"), exploded && standard == "form":
+		return schema, nil
+	}
+	style := object{"style": name}
+	if exploded != (name == "form") {
+		style["explode"] = exploded
+	}
+	return schema, style
+}
+
+// assemble returns the options as JSON. If they are too large for a route, it leaves out the deepest levels.
+func (r *reader) assemble(place string, c *checks, dialect bool) json.RawMessage {
+	a := &assembly{depth: unlimited}
+	options := c.encode(a)
+	if options != nil && a.lossy {
+		options = c.encode(&assembly{depth: unlimited, loose: true})
+	}
+	if options == nil {
+		depth := 0
+		for ; ; depth++ {
+			a = &assembly{depth: depth, loose: true}
+			next := c.encode(a)
+			if next == nil {
+				break
+			}
+			if options = next; !a.cut {
+				break
+			}
+		}
+		if options == nil {
+			r.warn(place, "has schemas that are too large, so requests are not checked")
+			return nil
+		}
+		r.warn(place, fmt.Sprintf("has schemas that are too large, so values nested deeper than level %d are not checked", max(depth-1, 0)))
+	}
+	for _, schema := range options.schemas {
+		if _, err := resource.NewRequestSchema(schema, true); err != nil {
+			r.warn(place, "is not checked: "+strings.ReplaceAll(err.Error(), "\n", "; "))
+			return nil
+		}
+		dialect = dialect || slices.ContainsFunc(dialectKeywords, func(keyword string) bool { return bytes.Contains(schema, []byte(keyword)) })
+	}
+	if dialect {
+		options.all["openapi"] = true
+	}
+	return encode(options.all)
+}
+
+// dialectKeywords need the option openapi. Alternatives do because a subtype may include the schema that lists it, and
+// URIs because the option checks them more strictly.
+var dialectKeywords = []string{
+	`"nullable":`, `"readOnly":`, `"discriminator":`, `"pattern`, `"oneOf":`, `"anyOf":`, `"allOf":`, `"format":"uri`, `"format":"iri`,
+}
+
+// encoded are options whose schemas are JSON.
+type encoded struct {
+	all     object
+	schemas []json.RawMessage
+}
+
+// encode returns nil if the options are too large.
+func (c *checks) encode(a *assembly) *encoded {
+	e := &encoded{all: maps.Clone(c.others)}
+	content := object{}
+	for _, each := range []struct{ from, to object }{{c.schemas, e.all}, {c.content, content}} {
+		for _, key := range slices.Sorted(maps.Keys(each.from)) {
+			if each.to[key] = each.from[key]; each.from[key] == sameAsBody {
+				continue
+			}
+			whole := a.whole(each.from[key])
+			if a.size > maxOptions {
+				return nil
+			}
+			data := encode(whole)
+			each.to[key], e.schemas = data, append(e.schemas, data)
+		}
+	}
+	for option, members := range map[string]object{"content": content, "styles": c.styles} {
+		if len(members) > 0 {
+			e.all[option] = members
+		}
+	}
+	if len(encode(e.all)) > maxOptions {
+		return nil
+	}
+	return e
+}

@@ -1,0 +1,110 @@
+package openapi
+
+import (
+	"cmp"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+var (
+	// others are the characters that names of resources do not keep.
+	others = regexp.MustCompile(`[^a-zA-Z0-9_]+`)
+	// variable is a parameter in a path template.
+	variable = regexp.MustCompile(`\{[^{}:]+\}`)
+	// segments is a value of several path segments, such as shelves/*/books/**.
+	segments = regexp.MustCompile(`^([\w-]+|\*)(/([\w-]+|\*))*(/\*\*)?$|^\*\*$`)
+	// wildcards turns the patterns that grpc-gateway writes for such values into that form.
+	wildcards = strings.NewReplacer("[^/]+", "*", ".+", "**", ".*", "**")
+)
+
+// nameOf makes a resource name of a text.
+func nameOf(text, otherwise string) string {
+	name := strings.Trim(others.ReplaceAllString(text, "-"), "-_")
+	return cmp.Or(name[:min(len(name), resource.MaxNameLength-4)], otherwise)
+}
+
+// names has the names that are taken, each with the last number that was appended to it.
+type names map[string]int
+
+// unique takes a name, or a numbered form of it.
+func (n names) unique(name string) string {
+	made := name
+	for n[made] > 0 {
+		n[name]++
+		suffix := "-" + strconv.Itoa(n[name])
+		made = name[:min(len(name), resource.MaxNameLength-len(suffix))] + suffix
+	}
+	n[made] = 1
+	return made
+}
+
+// withoutQuery removes a query, which some descriptions have in a path template.
+func withoutQuery(template string) string {
+	if path, _, _ := strings.Cut(template, "?"); strings.Count(path, "{") == strings.Count(path, "}") {
+		return path
+	}
+	return template // the question mark is part of a regular expression
+}
+
+// patterns returns the route patterns for a path template, and the parameters that are left for validate to check.
+//
+// A parameter such as {name=shelves/*} spans several segments, which the pattern then spells out. If only its schema
+// says so, generated clients encode the slashes, and the template is a second pattern.
+func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []string, checked map[string]bool) {
+	template, _, _ = strings.Cut(template, "#") // a suffix that only tells operations apart
+	template = withoutQuery(template)
+	taken, fallback := names{}, false
+	checked = map[string]bool{}
+	var pattern strings.Builder
+	end := 0
+	for _, at := range variable.FindAllStringIndex(template, -1) {
+		before := template[end:at[0]]
+		if strings.Count(before, "{") > strings.Count(before, "}") { // a repeat count in {id:[0-9]{4}}
+			continue
+		}
+		pattern.WriteString(before)
+		end = at[1]
+		name, form, _ := strings.Cut(template[at[0]+1:end-1], "=")
+		if plain := strings.Trim(name, "+*"); plain != name {
+			name, form = plain, "**"
+		}
+		bySchema := false
+		if p := op.Parameters.GetByInAndName("path", name); p != nil && form == "" {
+			s, _ := r.sourceOf(p.Extensions)
+			expression := s.schema.member("pattern").text()
+			if form = wildcards.Replace(strings.Trim(expression, "^$")); !strings.Contains(form, "/") {
+				form = ""
+			}
+			bySchema = true
+		}
+		if form == "*" || !segments.MatchString(form) || strings.HasSuffix(form, "**") && end < len(template) {
+			checked[name] = true
+			pattern.WriteString("{" + taken.unique(name) + "}")
+			continue
+		}
+		fallback = fallback || bySchema
+		parts := strings.Split(form, "/")
+		for i, part := range parts {
+			switch part {
+			case "*":
+				parts[i] = "{" + taken.unique(name+"-part") + "}"
+			case "**":
+				parts[i] = "*"
+			}
+		}
+		pattern.WriteString(strings.Join(parts, "/"))
+	}
+	patterns = []string{pattern.String() + template[end:]}
+	if fallback && !strings.Contains(template, "=") {
+		patterns = append(patterns, template)
+		for _, name := range variable.FindAllString(template, -1) {
+			checked[strings.Trim(name, "{}")] = true
+		}
+	}
+	return patterns, checked
+}

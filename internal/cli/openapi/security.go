@@ -1,0 +1,118 @@
+package openapi
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/getkin/kin-openapi/openapi3"
+)
+
+// authentication returns the steps for the security requirements of an operation, and the fields that they take out of
+// requests. It fails closed: a requirement that no policy can express admits nobody, and ok is false if none is left.
+func (r *reader) authentication(place string, op *openapi3.Operation) (steps []object, credentials map[string]bool, ok bool) {
+	requirements := *cmp.Or(op.Security, &r.doc.Security)
+	var alternatives [][]object
+	optional := len(requirements) == 0
+	for _, requirement := range requirements {
+		var all []object
+		for _, name := range slices.Sorted(maps.Keys(requirement)) {
+			all = append(all, r.method(name, requirement[name]))
+		}
+		switch {
+		case all == nil:
+			optional = true
+		case !slices.ContainsFunc(all, func(step object) bool { return step == nil }):
+			alternatives = append(alternatives, all)
+		}
+	}
+	var single []object
+	for _, all := range alternatives {
+		if len(all) == 1 && !slices.ContainsFunc(single, func(step object) bool { return string(encode(step)) == string(encode(all[0])) }) {
+			single = append(single, all[0])
+		}
+		if len(all) > 1 && (len(alternatives) > 1 || optional) {
+			r.warn(place, "has alternative security requirements, of which some combine schemes; the route accepts only single schemes, or else the first combination")
+		}
+	}
+	used := single
+	switch {
+	case optional && single != nil:
+		steps = []object{{"auth": object{"any": single, "optional": true}}}
+	case optional:
+	case len(single) > 1:
+		steps = []object{{"auth": object{"any": single}}}
+	case single != nil:
+		steps = single
+	case alternatives != nil:
+		steps, used = alternatives[0], alternatives[0]
+	default:
+		r.skip(place, "is not imported: no policy can enforce its security requirements")
+		return nil, nil, false
+	}
+	credentials = map[string]bool{}
+	for _, step := range used {
+		options, _ := step["key-auth"].(object)
+		for option, part := range map[string]string{"key_header": "headers", "key_query": "query", "key_cookie": "cookies"} {
+			if name, ok := options[option].(string); ok {
+				credentials[part+"."+name], credentials[part+"."+strings.ToLower(name)] = true, true
+			}
+		}
+	}
+	return steps, credentials, true
+}
+
+// method returns the step for a security scheme, or nil.
+func (r *reader) method(name string, scopes []string) object {
+	place := "components.securitySchemes." + name
+	if r.swagger {
+		place = "securityDefinitions." + name
+	}
+	ref := r.doc.Components.SecuritySchemes[name]
+	if ref == nil {
+		r.reject(place, "is required by an operation, but not defined")
+		return nil
+	}
+	scheme := ref.Value
+	bearer := scheme.Type == "http" && strings.EqualFold(scheme.Scheme, "bearer")
+	switch {
+	case scheme.Type == "apiKey" && scheme.Name != "" && slices.Contains([]string{"header", "query", "cookie"}, scheme.In):
+		return r.keyAuth(place, "key_"+scheme.In, scheme.Name, scopes)
+	case bearer && r.options.Issuer == "" && !strings.Contains(strings.ToUpper(scheme.BearerFormat), "JWT"):
+		return r.keyAuth(place, "key_header", "Authorization", scopes)
+	case !bearer && scheme.Type != "oauth2" && scheme.Type != "openIdConnect":
+		r.warn(place, "is not imported: only API keys and bearer tokens have a policy")
+		return nil
+	}
+	options := object{"issuer": r.options.Issuer}
+	if r.options.Issuer == "" {
+		issuer, ok := strings.CutSuffix(scheme.OpenIdConnectUrl, "/.well-known/openid-configuration")
+		if options["issuer"] = issuer; !ok || !strings.Contains(issuer, "://") {
+			r.reject(place, "does not name the issuer of its tokens; pass --issuer")
+			return nil
+		}
+	}
+	if r.options.Audience != "" {
+		options["audience"] = r.options.Audience
+	} else {
+		r.warn(place, "admits tokens that its issuer has made for any API; pass --audience")
+	}
+	if len(scopes) > 0 {
+		options["claims"] = object{"scope": strings.Join(scopes, " ")}
+	}
+	return object{"jwt": options}
+}
+
+// keyAuth returns a key-auth step, or nil. A role becomes a tag of the consumer.
+func (r *reader) keyAuth(place, option, name string, roles []string) object {
+	options := object{option: name}
+	if len(roles) > 1 {
+		r.warn(place, "is not imported where it lists several roles: key-auth can require only one tag")
+		return nil
+	}
+	if len(roles) == 1 {
+		options["tags"] = roles
+	}
+	return object{"key-auth": options}
+}

@@ -1,0 +1,151 @@
+package openapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"strconv"
+	"strings"
+)
+
+// object is a JSON object.
+type object = map[string]any
+
+// node is a value in one of the files of a description.
+type node struct {
+	value any
+	file  string // relative to the directory of the main file, which is ""
+	place string // for messages
+}
+
+func (n node) object() object {
+	members, _ := n.value.(object)
+	return members
+}
+
+func (n node) text() string {
+	text, _ := n.value.(string)
+	return text
+}
+
+func (n node) member(name string) node {
+	return node{n.object()[name], n.file, strings.TrimPrefix(n.place+"."+name, ".")}
+}
+
+func (n node) items() []node {
+	list, _ := n.value.([]any)
+	nodes := make([]node, len(list))
+	for i, value := range list {
+		nodes[i] = node{value, n.file, fmt.Sprintf("%s[%d]", n.place, i)}
+	}
+	return nodes
+}
+
+// target identifies what a reference points to.
+type target struct{ file, pointer string }
+
+// file is the content of a file, or the reason why it cannot be read.
+type file struct {
+	root any
+	err  error
+}
+
+var (
+	errRemote   = errors.New("is not a relative path; references to the network are not followed, so save the file next to the document")
+	errNotThere = errors.New("is not in the document")
+
+	pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
+)
+
+func decode(data json.RawMessage) (root any, err error) {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.UseNumber()
+	err = dec.Decode(&root)
+	return root, err
+}
+
+// lookup returns what a reference in a file points to.
+func (r *reader) lookup(from, ref string) (node, target, error) {
+	name, pointer, _ := strings.Cut(ref, "#")
+	for _, part := range []*string{&name, &pointer} {
+		if plain, err := url.PathUnescape(*part); err == nil {
+			*part = plain
+		}
+	}
+	wrong := func(err error) (node, target, error) {
+		return node{}, target{}, fmt.Errorf("refers to %s, which %w", ref, err)
+	}
+	switch name = strings.ReplaceAll(name, `\`, "/"); {
+	case strings.Contains(name, ":") || path.IsAbs(name):
+		return wrong(errRemote)
+	case name == "":
+		name = from
+	default:
+		if name = path.Join(path.Dir(from), name); name == r.options.Name {
+			name = ""
+		}
+	}
+	f, ok := r.files[name]
+	if !ok {
+		var data json.RawMessage
+		if data, f.err = r.options.Load(name); f.err == nil {
+			f.root, f.err = decode(data)
+		}
+		r.files[name] = f
+	}
+	if f.err != nil {
+		return wrong(fmt.Errorf("cannot be read: %w", f.err))
+	}
+	value := f.root
+	tokens := strings.Split(pointer, "/")
+	for i, token := range tokens[1:] {
+		list, _ := value.([]any)
+		members, _ := value.(object)
+		tokens[i+1] = pointerEscapes.Replace(token)
+		if at, err := strconv.Atoi(token); err == nil && at >= 0 && at < len(list) {
+			value = list[at]
+		} else {
+			value = members[tokens[i+1]]
+		}
+	}
+	if value == nil || tokens[0] != "" {
+		return wrong(errNotThere)
+	}
+	place := strings.Join(tokens[1:], ".")
+	if name != "" {
+		place = strings.TrimSuffix(name+"#"+place, "#")
+	}
+	return node{value, name, place}, target{name, pointer}, nil
+}
+
+// maxReferences bounds a chain of references to references.
+const maxReferences = 32
+
+// follow returns an object other than a schema, or the one that it refers to. Its value is nil after a problem was
+// reported. An optional object may be on the network, which causes only a warning.
+func (r *reader) follow(n node, optional bool) node {
+	place := n.place
+	for range maxReferences {
+		ref, isRef := n.object()["$ref"].(string)
+		if n.object() == nil {
+			r.reject(place, "must be an object")
+			return node{}
+		}
+		if !isRef {
+			return n
+		}
+		var err error
+		if n, _, err = r.lookup(n.file, ref); optional && errors.Is(err, errRemote) {
+			r.warn(place, "is not checked: it "+err.Error())
+			return node{}
+		} else if err != nil {
+			r.reject(place, err.Error())
+			return node{}
+		}
+	}
+	r.reject(place, "refers to itself")
+	return node{}
+}
