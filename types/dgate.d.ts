@@ -378,15 +378,25 @@ declare namespace DGate {
 		};
 		/** Checks requests against JSON Schemas. Invalid requests get 400 with application/problem+json (RFC 9457) that lists the errors. */
 		"validate": {
-			/** Schema of the body, which must be JSON then. Requests other than GET, HEAD, OPTIONS and DELETE must have one. */
+			/** Schema of a JSON body. Other media types get 415, unless `content` lists them. Requests other than GET, HEAD, OPTIONS and DELETE must have a body. */
 			body?: unknown;
+			/** Accepted media types, such as `multipart/form-data` or `image/*`. The value is a schema for JSON and forms, `body` for the schema of that option, or `true` to pass the body unread. Default: only JSON. */
+			content?: Record<string, unknown>;
 			/** Let requests without a body pass as well. Default: false. */
 			optional_body?: boolean;
 			/** Schema of the query, an object. A parameter is a number or boolean if its schema has that type, and a list if that is the type, or if it is there several times. */
 			query?: unknown;
 			/** Schema of the headers, an object whose property names are case-insensitive. Their values have types as in the query. */
 			headers?: unknown;
-			/** Maximum body size; larger requests get 413. Default: 1 MiB. */
+			/** Schema of the cookies, an object. Their values have types as in the query. */
+			cookies?: unknown;
+			/** Schema of the route's path parameters, an object. Their values have types as in the query. Not for sites. */
+			path?: unknown;
+			/** How lists and objects are serialized, by field, such as `{"query.ids": {"explode": false}}`. Each has `style` and `explode` as in OpenAPI, and `allow_empty`. Default: a list repeats its name. */
+			styles?: Record<string, unknown>;
+			/** Read the schemas as OpenAPI does: with `nullable`, `readOnly`, `discriminator` and ECMAScript patterns. DELETE requests then need a body, too. Default: false. */
+			openapi?: boolean;
+			/** Maximum size of a body that is checked; larger requests get 413. Default: 1 MiB. */
 			max_body?: string | number;
 		};
 	}
