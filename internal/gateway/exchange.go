@@ -166,18 +166,20 @@ func (x *Exchange) url(in *url.URL) *url.URL {
 		out.RawQuery, out.ForceQuery = "", false
 	}
 	out.RawQuery = joinQuery(t.query, out.RawQuery)
-	path := x.match.path
+	base, path := t.path, x.match.path
 	switch {
 	case x.rewritten:
 		path = urlpath.Clean("/" + strings.TrimPrefix(in.EscapedPath(), "/"))
 	case x.match.rewritten != "":
 		path = x.match.rewritten
 	case x.plan.route.StripPath && x.match.wildcard:
-		path = x.match.rest
+		if path = x.match.rest; x.match.path[x.match.stripped:] == "/" { // the pattern /a* keeps the slash of /a/
+			base = strings.TrimSuffix(base, "/") + "/"
+		}
 	case x.plan.route.StripPath:
 		path = ""
 	}
-	urlpath.Set(out, joinPath(t.path, path))
+	urlpath.Set(out, joinPath(base, path))
 	return out
 }
 
