@@ -1,0 +1,271 @@
+package kong
+
+import (
+	"slices"
+	"strings"
+)
+
+// identityHeader is the header in which Kong sends the consumer upstream.
+const identityHeader = "X-Consumer-Username"
+
+const (
+	userPlaceholder   = "{http.auth.user.id}"
+	headerPlaceholder = "{header." + identityHeader + "}"
+	basicCredentials  = "{header.Authorization}.matches('(?i)^basic ')"
+)
+
+// identity says how the steps after authentication can tell the consumer.
+type identity struct {
+	placeholder string    // has the consumer's name; empty if there is none
+	unknown     bool      // whether there is a consumer, but no placeholder for it
+	rejected    *consumer // an anonymous consumer that no admitted request has
+}
+
+func (id identity) isOneOf(consumers []string) string {
+	if len(consumers) == 1 {
+		return compare(id.placeholder, "==", consumers[0])
+	}
+	return id.placeholder + " in [" + quoteAll(consumers) + "]"
+}
+
+// acl is the configuration of the plugin acl, with groups as tags. The zero value admits everyone.
+type acl struct {
+	allow, deny []string
+	sendGroups  bool
+}
+
+func (a acl) admits(u *consumer) bool {
+	in := func(groups []string) bool {
+		return slices.ContainsFunc(u.groups, func(group string) bool { return slices.Contains(groups, group) })
+	}
+	return !in(a.deny) && (a.allow == nil || in(a.allow))
+}
+
+func (ch *chain) readACL() (a acl) {
+	p := ch.general["acl"]
+	if p == nil {
+		return a
+	}
+	ch.blocks = append(ch.blocks, p.convert(true, func(p *plugin, _ *conversion) {
+		for _, group := range slices.Concat(p.config.texts("allow"), p.config.texts("whitelist")) {
+			a.allow = append(a.allow, tagOf(group))
+		}
+		for _, group := range slices.Concat(p.config.texts("deny"), p.config.texts("blacklist")) {
+			a.deny = append(a.deny, tagOf(group))
+		}
+		if (a.allow == nil) == (a.deny == nil) {
+			p.config.invalid("allow", "or deny is required, and not both")
+		}
+		a.sendGroups = !p.config.flag("hide_groups_header", false)
+		p.config.ignore("always_use_authenticated_groups") // only plugins that block the route set such groups
+		if p.config.flag("include_consumer_groups", false) {
+			delete(p.config.read, "include_consumer_groups")
+		}
+	}).blocks...)
+	return a
+}
+
+// method is a converted authentication plugin.
+type method struct {
+	verify   []step // alternatives; without any, it admits nobody
+	after    []step // run after a successful verification
+	identify []step // like after; they set identityHeader
+	unknown  bool   // whether identityHeader stays unset
+}
+
+// authenticate converts the authentication plugins together with acl. Kong requires every plugin without the option
+// anonymous, and takes the consumer from the last. If all have the option, the first that accepts the request counts.
+func (ch *chain) authenticate() {
+	var required, optional []*plugin
+	var anonymous *consumer
+	local := false
+	for _, name := range []string{"jwt", "key-auth", "basic-auth", "acl"} {
+		p := ch.general[name]
+		local = local || p != nil && p.route != nil
+		switch {
+		case p == nil || name == "acl":
+		case p.config.text("anonymous") == "":
+			required = append(required, p)
+		default:
+			anonymous, _ = referBy[*consumer](p.config, "anonymous", "consumer")
+			optional = append(optional, p)
+		}
+	}
+	rules, first := ch.readACL(), len(ch.steps)
+	switch {
+	case required != nil:
+		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
+		for _, p := range required[:len(required)-1] {
+			ch.requireMethod(p, acl{}, false)
+		}
+		ch.requireMethod(required[len(required)-1], rules, true)
+	case optional != nil && anonymous != nil:
+		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
+		ch.acceptAny(optional, rules, anonymous)
+	case ch.general["acl"] != nil:
+		ch.route.c.report(Differs, ch.general["acl"].start, "plugin acl rejects every request on a route without jwt, key-auth or basic-auth")
+		ch.steps = append(ch.steps, directives("error 401"))
+	}
+	for i := first; i < len(ch.steps); i++ {
+		ch.steps[i].local = local
+	}
+}
+
+// clearIdentity removes the headers that Kong overwrites, which an upstream may trust.
+const clearIdentity = `request_header -X-Consumer-*
+request_header -X-Credential-Identifier
+request_header -X-Anonymous-Consumer
+`
+
+// method converts a plugin. sole says that no other plugin can accept the request instead.
+func (ch *chain) method(p *plugin, rules acl, sole bool) (m method) {
+	v := p.convert(true, func(p *plugin, v *conversion) {
+		p.config.ignore("realm", "run_on_preflight")
+		switch p.name {
+		case "key-auth":
+			m = convertKeyAuth(p, rules)
+		case "jwt":
+			m = convertJWT(p, v, rules, sole)
+		default:
+			m = convertBasicAuth(p, v, rules)
+		}
+	})
+	if ch.blocks = append(ch.blocks, v.blocks...); m.verify == nil && v.blocks == nil {
+		p.c.report(Differs, p.start, "%s has no usable credentials of a permitted consumer, so it admits nobody", p.what)
+	}
+	return m
+}
+
+func (ch *chain) requireMethod(p *plugin, rules acl, last bool) {
+	m := ch.method(p, rules, true)
+	steps := append([]step{anyOf(m.verify, false)}, m.after...)
+	if last && m.verify != nil {
+		steps = append(steps, m.identify...)
+		ch.identity = identity{placeholder: headerPlaceholder}
+		if p.name == "key-auth" {
+			ch.identity.placeholder = userPlaceholder
+		} else if m.unknown {
+			ch.identity = identity{unknown: true}
+		}
+	}
+	condition := ""
+	if !p.config.flag("run_on_preflight", true) && ch.general["acl"] == nil { // acl rejects a request without a consumer
+		condition = "!method('OPTIONS')"
+	}
+	ch.add(steps, condition, false)
+}
+
+// anyOf returns one step that accepts what any of some key-auth and jwt steps accepts.
+func anyOf(steps []step, optional bool) step {
+	switch {
+	case len(steps) == 0:
+		return directives("error 401")
+	case len(steps) == 1 && !optional:
+		return steps[0]
+	}
+	return step{policy: "auth", options: options{{"any", steps}}.with("optional", optional)}
+}
+
+// acceptAny converts plugins that fall back to an anonymous consumer.
+func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
+	ch.identity = identity{placeholder: headerPlaceholder}
+	guests := rules.admits(anonymous) && !slices.ContainsFunc(ch.personal["request-termination"], func(p *plugin) bool {
+		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400
+	})
+	var bearer, basic method
+	for _, p := range plugins {
+		m := ch.method(p, rules, false)
+		if m.unknown {
+			ch.block(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.what)
+		}
+		if p.name == "basic-auth" {
+			basic = m
+		} else {
+			bearer = method{verify: append(bearer.verify, m.verify...), after: append(bearer.after, m.after...), identify: append(bearer.identify, m.identify...)}
+		}
+	}
+	basicSteps := slices.Concat(basic.verify, basic.identify, basic.after) // after removes the credentials
+	bearerSteps := slices.Concat([]step{anyOf(bearer.verify, guests)}, bearer.after, bearer.identify)
+	switch {
+	case bearer.verify == nil && basic.verify != nil && !guests:
+		ch.add(basicSteps, "", false)
+	case bearer.verify == nil && guests:
+		ch.add(basicSteps, basicCredentials, false)
+	case basic.verify == nil:
+		ch.add(bearerSteps, "", false)
+	default:
+		ch.add(bearerSteps, not(basicCredentials), false)
+		ch.add(basicSteps, basicCredentials, false)
+	}
+	if !guests {
+		if anonymous.credentials[keyList] == nil && anonymous.credentials[jwtList] == nil && anonymous.credentials[basicList] == nil {
+			ch.identity.rejected = anonymous
+		}
+		return
+	}
+	guest := directives("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
+	ch.steps = append(ch.steps, guest.only(headerPlaceholder+" == ''"))
+	ch.route.c.report(Differs, plugins[0].config.line("anonymous"), "%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].what)
+}
+
+func convertKeyAuth(p *plugin, rules acl) method {
+	config := p.config
+	names := config.texts("key_names")
+	if names == nil {
+		names = []string{"apikey"}
+	}
+	var o options
+	if config.flag("key_in_header", true) {
+		o.set("key_header", names)
+	}
+	if config.flag("key_in_query", true) {
+		o.set("key_query", names[0])
+		if len(names) > 1 {
+			p.c.report(Differs, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.what)
+		}
+	}
+	if config.flag("key_in_body", false) {
+		p.c.report(Omitted, config.line("key_in_body"), "%s: key_in_body; a request with its key in the body gets 401", p.what)
+	}
+	o.set("forward", !config.flag("hide_credentials", false))
+	if !config.flag("key_in_header", true) && !config.flag("key_in_query", true) {
+		return method{}
+	}
+	o.set("tags", rules.allow)
+	headers := options{{identityHeader, "id"}}
+	if rules.sendGroups {
+		headers.set("X-Consumer-Groups", "tags")
+	}
+	m := method{verify: []step{{policy: "key-auth", options: o.with("headers", headers)}}}
+	if rules.deny != nil {
+		denied := make([]string, len(rules.deny))
+		for i, tag := range rules.deny {
+			denied[i] = literalRegexp(tag)
+		}
+		m.after = []step{directives("error 403").only("{http.auth.user.tags}.matches(" + quote("(^| )("+strings.Join(denied, "|")+")( |$)") + ")")}
+	}
+	return m
+}
+
+// login is a credential that identifies a consumer by a user name or an issuer.
+type login struct {
+	name     string
+	consumer *consumer
+}
+
+// identifyBy returns a step that sets identityHeader from the verified value of a placeholder.
+func identifyBy(placeholder string, logins []login) step {
+	set := "request_header " + identityHeader + " "
+	if !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer }) {
+		return directives(set + logins[0].consumer.name)
+	}
+	if !slices.ContainsFunc(logins, func(l login) bool { return l.name != l.consumer.name }) {
+		return directives(set + placeholder)
+	}
+	lines := []string{set + "=" + placeholder} // no consumer's name begins with =, so only one replacement applies
+	for _, l := range logins {
+		find, _ := token("^=" + literalRegexp(l.name) + "$") // the callers have rejected other names
+		lines = append(lines, set+find+" "+l.consumer.name)
+	}
+	return directives(lines...)
+}

@@ -1,0 +1,106 @@
+package kong
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/bcrypt"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// maxPasswords bounds the size of the step and the time spent on hashing.
+const maxPasswords = 200
+
+var (
+	// userName excludes what could end the block of basic_auth, or be read as anything but a name.
+	userName   = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.@+=-]*$`)
+	storedUser = regexp.MustCompile(`(?m)^\s*(\S+) (\$2a\$\d\d\$[./A-Za-z0-9]{53})$`)
+	kongHash   = regexp.MustCompile(`^[0-9a-f]{40}$`)
+)
+
+// AddPasswordHashes collects the hashes that an earlier import has put into the steps of a resource.
+func (o *Options) AddPasswordHashes(holder resource.PolicyHolder) {
+	for _, s := range holder.Steps() {
+		for _, m := range storedUser.FindAllStringSubmatch(strings.ReplaceAll(string(s.Options), `\n`, "\n"), -1) {
+			if o.passwordHashes == nil {
+				o.passwordHashes = map[string][]string{}
+			}
+			if !slices.Contains(o.passwordHashes[m[1]], m[2]) {
+				o.passwordHashes[m[1]] = append(o.passwordHashes[m[1]], m[2])
+			}
+		}
+	}
+}
+
+// convertBasicAuth returns a basic_auth directive with the users of the consumers that the rules admit.
+func convertBasicAuth(p *plugin, v *conversion, rules acl) (m method) {
+	hide := p.config.flag("hide_credentials", false)
+	lines := []string{"basic_auth {"}
+	var logins []login
+	for _, u := range p.c.owners[basicList] {
+		for _, o := range u.credentials[basicList] {
+			if !rules.admits(u) {
+				continue
+			}
+			if len(logins) == maxPasswords {
+				v.blocks = append(v.blocks, p.c.report(Blocked, p.start, "%s has more than %d users; use key-auth or oidc", p.what, maxPasswords))
+				return method{}
+			}
+			name := o.text("username")
+			if slices.ContainsFunc(logins, func(l login) bool { return l.name == name }) {
+				o.invalid("username", "is already used by another credential")
+			}
+			if hash := p.c.passwordHash(u, o); hash != "" {
+				lines, logins = append(lines, "  "+name+" "+hash), append(logins, login{name, u})
+			}
+		}
+	}
+	if logins == nil {
+		return m
+	}
+	m.verify, m.identify = []step{directives(append(lines, "}")...)}, []step{identifyBy(userPlaceholder, logins)}
+	if hide {
+		m.after = []step{directives("request_header -Authorization")}
+	}
+	return m
+}
+
+// passwordHash returns the bcrypt hash of a credential, or "" if it cannot be converted.
+func (c *converter) passwordHash(u *consumer, o *object) string {
+	name, password := o.text("username"), o.text("password")
+	o.ignore("consumer")
+	o.finish()
+	key := [2]string{name, password}
+	if hash, ok := c.hashes[key]; ok {
+		return hash
+	}
+	problem := ""
+	switch {
+	case !userName.MatchString(name) || name == "import":
+		problem = "has a user name that basic_auth cannot take"
+	case password == "" || len(password) > 72:
+		problem = "needs a password of 1 to 72 bytes"
+	case c.hashed || kongHash.MatchString(password): // as in a dump; it must not become the password
+		problem = "has Kong's hash in place of the password; put the password there"
+	}
+	if problem != "" {
+		c.report(Omitted, o.start, "the basic-auth credential of consumer %s %s", u.name, problem)
+		return ""
+	}
+	i := slices.IndexFunc(c.passwordHashes[name], func(hash string) bool {
+		cost, _ := bcrypt.Cost([]byte(hash))
+		return cost == bcrypt.DefaultCost && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil
+	})
+	if i >= 0 {
+		c.hashes[key] = c.passwordHashes[name][i]
+		return c.passwordHashes[name][i]
+	}
+	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
+	if err != nil {
+		c.fail(o.start, "%s: %v", o.what, err)
+	}
+	c.hashes[key] = string(hash)
+	return string(hash)
+}

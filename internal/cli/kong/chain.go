@@ -1,0 +1,255 @@
+package kong
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// conversion is what a plugin, or all plugins of a route, become.
+type conversion struct {
+	steps  []step
+	blocks []*Finding
+
+	uri             *template // replaces the upstream path
+	preserveHost    bool
+	responds        bool // whether no request passes it
+	changesIdentity bool // whether it edits identityHeader
+}
+
+// template is a value of request-transformer.
+type template struct {
+	expanded
+	line int
+}
+
+// chain is a route with the plugins that apply to it.
+type chain struct {
+	conversion
+	route        *route
+	strips       bool
+	concatenates bool // path_handling v1
+	guarded      bool
+
+	general  map[string]*plugin   // by name, the one that applies to any consumer
+	personal map[string][]*plugin // by name, those that override it for one consumer each
+	identity identity
+}
+
+// beforeIdentity lists the plugins that run before the consumer is known, or that determine it.
+var beforeIdentity = []string{"correlation-id", "cors", "jwt", "key-auth", "basic-auth", "acl"}
+
+// converters has the plugins that become steps, in the order in which Kong runs them. The entry without a name stands
+// for authentication and acl.
+var converters = []struct {
+	name    string
+	guard   bool
+	convert func(*plugin, *conversion)
+}{
+	{"pre-function", true, convertFunction},
+	{"correlation-id", false, convertCorrelationID},
+	{"cors", false, convertCORS},
+	{"", true, nil},
+	{"ip-restriction", true, convertIPRestriction},
+	{"request-size-limiting", true, convertSizeLimit},
+	{"rate-limiting", true, nil},
+	{"request-transformer", true, convertRequestTransformer},
+	{"response-transformer", true, convertResponseTransformer},
+	{"redirect", true, convertRedirect},
+	{"proxy-cache", false, convertCache},
+	{"request-termination", true, convertTermination},
+	{"post-function", true, convertFunction},
+}
+
+// guardPlugins are the converted plugins that reject clients for who they are.
+var guardPlugins = []string{"jwt", "key-auth", "basic-auth", "acl", "ip-restriction", "request-termination"}
+
+// precedence ranks the scopes of plugins with the same name. Only the highest runs.
+func (s scope) precedence() int {
+	route, service, consumer := btoi(s.route != nil), btoi(s.service != nil), btoi(s.consumer != nil)
+	return 8*(route+service+consumer) + 4*consumer + 2*route + service
+}
+
+func (c *converter) newChain(r *route) *chain {
+	protocols := r.texts("protocols")
+	grpc := len(protocols) > 0 && !slices.ContainsFunc(protocols, func(p string) bool { return !strings.HasPrefix(p, "grpc") })
+	ch := &chain{route: r, strips: r.flag("strip_path", !grpc), concatenates: r.choice("path_handling", "v0", "v1") == "v1"}
+	ch.preserveHost = r.flag("preserve_host", false)
+	ch.requireTLS(protocols)
+	ch.selectPlugins()
+
+	unknown := map[string]bool{}
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(ch.general)), slices.Collect(maps.Keys(ch.personal))) {
+		unknown[name] = !slices.Contains(beforeIdentity, name)
+	}
+	for _, entry := range converters {
+		delete(unknown, entry.name)
+		if entry.name == "" {
+			ch.authenticate()
+			continue
+		}
+		ch.apply(entry.name, func(p *plugin) *conversion {
+			if entry.convert == nil {
+				return p.convert(entry.guard, ch.convertRateLimit)
+			}
+			if p.converted == nil {
+				p.converted = p.convert(entry.guard, entry.convert)
+			}
+			return p.converted
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(unknown)) {
+		if unknown[name] {
+			ch.apply(name, convertOther)
+		}
+	}
+	ch.guarded = ch.blocks != nil || slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.general[name] != nil })
+	return ch
+}
+
+// requireTLS adds the response of a route that does not list a plaintext protocol.
+func (ch *chain) requireTLS(protocols []string) {
+	status := ch.route.integer("https_redirect_status_code", 426)
+	if len(protocols) == 0 || slices.ContainsFunc(protocols, func(p string) bool { return p == "http" || p == "grpc" || p == "ws" }) {
+		return
+	}
+	s := directives(`error "Please use HTTPS protocol" 426`)
+	if status/100 == 3 {
+		s = directives("redir https://{host}{uri} " + strconv.Itoa(status))
+	}
+	s.local = true
+	ch.steps = append(ch.steps, s.only("!protocol('https')"))
+}
+
+// selectPlugins finds the plugin of each name that Kong would run.
+func (ch *chain) selectPlugins() {
+	r, all := ch.route, ch.route.c.plugins
+	candidates := slices.Concat(all[scope{route: r}], all[scope{}])
+	if r.service != nil {
+		candidates = slices.Concat(all[scope{route: r, service: r.service}], all[scope{service: r.service}], candidates)
+	}
+	slices.SortStableFunc(candidates, func(a, b *plugin) int { return b.precedence() - a.precedence() })
+	ch.general, ch.personal = map[string]*plugin{}, map[string][]*plugin{}
+	type override struct {
+		name     string
+		consumer *consumer
+	}
+	overridden := map[override]bool{}
+	for _, p := range candidates {
+		switch key := (override{p.name, p.consumer}); {
+		case ch.general[p.name] != nil || overridden[key]:
+		case p.consumer == nil:
+			ch.general[p.name] = p
+		default:
+			overridden[key], ch.personal[p.name] = true, append(ch.personal[p.name], p)
+		}
+	}
+}
+
+// apply adds the steps of the plugins with a name. Consumers with the same steps share them.
+func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
+	var everyone, order []string
+	consumers, steps := map[string][]string{}, map[string][]step{}
+	for _, p := range ch.personal[name] {
+		if ch.identity.placeholder == "" && !ch.identity.unknown && name != "pre-function" || p.consumer == ch.identity.rejected {
+			continue // no request has this consumer
+		}
+		v := convert(p)
+		ch.blocks = append(ch.blocks, v.blocks...)
+		if len(v.steps) > 0 && (ch.identity.unknown || name == "pre-function") || v.uri != nil || v.preserveHost {
+			ch.block(p.start, "%s cannot be limited to one consumer on this route", p.what)
+			continue
+		}
+		key := string(encode(v.steps))
+		if consumers[key] == nil {
+			order, steps[key] = append(order, key), v.steps
+		}
+		consumers[key], everyone = append(consumers[key], p.consumer.name), append(everyone, p.consumer.name)
+		ch.changesIdentity = ch.changesIdentity || v.changesIdentity
+		if ch.changesIdentity && ch.identity.placeholder == headerPlaceholder {
+			ch.block(p.start, "%s depends on the header %s, which a transformer changes", p.what, identityHeader)
+		}
+	}
+	if ch.identity.placeholder == "" {
+		everyone, order = nil, nil
+	}
+	for _, key := range order {
+		ch.add(steps[key], ch.identity.isOneOf(consumers[key]), slices.ContainsFunc(ch.personal[name], func(p *plugin) bool { return p.route != nil }))
+	}
+	p := ch.general[name]
+	if p == nil {
+		return
+	}
+	v, others := convert(p), ""
+	if everyone != nil {
+		others = not(ch.identity.isOneOf(everyone))
+		if v.uri != nil || v.preserveHost {
+			ch.block(p.start, "%s changes the path or the host, but not for all consumers", p.what)
+		}
+	}
+	ch.add(v.steps, others, p.route != nil)
+	ch.blocks = append(ch.blocks, v.blocks...)
+	ch.preserveHost, ch.responds = ch.preserveHost || v.preserveHost, ch.responds || v.responds && everyone == nil
+	ch.changesIdentity = ch.changesIdentity || v.changesIdentity
+	if v.uri != nil {
+		ch.uri = v.uri
+	}
+}
+
+func (ch *chain) add(steps []step, condition string, local bool) {
+	for _, s := range steps {
+		s.local = s.local || local
+		ch.steps = append(ch.steps, s.only(condition))
+	}
+}
+
+func (ch *chain) block(line int, format string, args ...any) {
+	ch.blocks = append(ch.blocks, ch.route.c.report(Blocked, line, format, args...))
+}
+
+// convert runs a converter, and reports the options that it did not read. With guard, they block the route.
+func (p *plugin) convert(guard bool, convert func(*plugin, *conversion)) *conversion {
+	v := &conversion{blocks: slices.Clone(p.blocks)}
+	convert(p, v)
+	for _, name := range p.config.unread() {
+		p.unsupported(v, guard, p.config, name)
+	}
+	return v
+}
+
+// unsupported reports an option of a plugin that has no equivalent.
+func (p *plugin) unsupported(v *conversion, guard bool, o *object, name string) {
+	if guard {
+		v.blocks = append(v.blocks, p.c.report(Blocked, o.line(name), "%s: %.64s has no equivalent and may restrict requests or responses", o.what, name))
+	} else {
+		p.c.report(Omitted, o.line(name), "%s: %.64s has no equivalent", o.what, name)
+	}
+}
+
+// serverPlugins configure what belongs in the Caddyfile.
+var serverPlugins = map[string]string{
+	"file-log":      "add to the site: log { output file <path> }",
+	"tcp-log":       "add to the site: log { output net <host>:<port> }",
+	"udp-log":       "add to the site: log { output net udp/<host>:<port> }",
+	"syslog":        "add to the site: log",
+	"http-log":      "add to the site: log, and forward the log with a collector",
+	"loggly":        "add to the site: log, and forward the log with a collector",
+	"prometheus":    "add the global option: metrics",
+	"statsd":        "add the global option: metrics, and scrape the Prometheus endpoint",
+	"datadog":       "add the global option: metrics, and scrape the Prometheus endpoint",
+	"opentelemetry": "add to the site: tracing",
+	"zipkin":        "add to the site: tracing, which exports OTLP",
+	"acme":          "name the hosts in the site address, and Caddy obtains their certificates",
+}
+
+// convertOther reports a plugin that has no converter.
+func convertOther(p *plugin) *conversion {
+	v := &conversion{blocks: p.blocks}
+	if advice, ok := serverPlugins[p.name]; ok {
+		p.c.report(Differs, p.start, "%s belongs in the Caddyfile; %s", p.what, advice)
+	} else if v.blocks == nil {
+		v.blocks = []*Finding{p.c.report(Blocked, p.start, "%s has no equivalent and may be a guard", p.what)}
+	}
+	return v
+}

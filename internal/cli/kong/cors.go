@@ -1,0 +1,73 @@
+package kong
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	plainOrigin = regexp.MustCompile(`^[A-Za-z0-9.:/-]+$`)
+	// simpleOrigin matches an origin, after regular expressions for any subdomain have become *.
+	simpleOrigin = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9-]*\??)://((?:\*\.)?[\w.-]+(?::\d+)?)(?:/[\w./-]*)?$`)
+	anySubdomain = regexp.MustCompile(`://\(?\.[*+]\)?\\?\.`)
+)
+
+func convertCORS(p *plugin, v *conversion) {
+	config := p.config
+	configured := config.texts("origins")
+	var origins []string
+	for i, origin := range configured {
+		converted := convertOrigin(origin)
+		if converted == nil {
+			p.c.report(Omitted, config.line("origins"), "%s: origin %d is not allowed here; write it as https://example.com or https://*.example.com", p.what, i+1)
+		}
+		origins = append(origins, converted...)
+	}
+	if configured == nil || slices.Contains(origins, "*") {
+		origins = []string{"*"}
+	}
+	credentials := config.flag("credentials", false)
+	if credentials && slices.Contains(origins, "*") {
+		credentials = false
+		p.c.report(Omitted, config.line("credentials"), "%s: credentials for any origin would let every site act as your users; list the origins to allow cookies", p.what)
+	}
+	for _, name := range []string{"preflight_continue", "private_network"} {
+		if config.flag(name, false) {
+			p.unsupported(v, false, config, name)
+		}
+	}
+	config.ignore("allow_origin_absent")
+	o := options{{"origins", origins}}.with("methods", config.texts("methods")).with("headers", config.texts("headers")).
+		with("expose_headers", config.texts("exposed_headers")).with("credentials", credentials)
+	if age := config.number("max_age", 0); age > 0 {
+		o.set("max_age", seconds(age))
+	}
+	if origins != nil {
+		v.steps = []step{{policy: "cors", options: o}}
+	}
+}
+
+// convertOrigin returns the origins for one of Kong's, which may be a regular expression, or nil.
+func convertOrigin(origin string) []string {
+	if !plainOrigin.MatchString(origin) {
+		origin = strings.TrimSuffix(strings.TrimPrefix(origin, "^"), "$")
+		if origin == "*" || origin == ".*" || origin == ".+" {
+			return []string{"*"}
+		}
+		if strings.Contains(origin, "://*") { // it repeats the slash, and matches no subdomain
+			return nil
+		}
+		origin = strings.NewReplacer(`\.`, ".", `\/`, "/", `\-`, "-").Replace(anySubdomain.ReplaceAllString(origin, "://*."))
+	}
+	m := simpleOrigin.FindStringSubmatch(origin)
+	switch {
+	case m == nil:
+		return nil
+	case m[1] == "https?":
+		return []string{"http://" + m[2], "https://" + m[2]}
+	case strings.HasSuffix(m[1], "?"):
+		return nil
+	}
+	return []string{m[1] + "://" + m[2]}
+}

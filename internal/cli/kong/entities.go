@@ -1,0 +1,242 @@
+package kong
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// entities are the contents of a file, with nested and top-level forms unified and references resolved.
+type entities struct {
+	legacyPaths bool // before format 3.0, a regular expression has no prefix
+	hashed      bool // whether passwords are hashes
+
+	services  []*service
+	routes    []*route
+	consumers []*consumer
+	owners    map[string][]*consumer // by each of the credentialLists, those with entries in it
+	upstreams map[string]*upstream
+	plugins   map[scope][]*plugin // by route and service; they may also have a consumer
+
+	byName   map[[2]string]any // by kind, and name or ID
+	defaults *object
+	shared   *object // decK's _plugin_configs
+}
+
+type route struct {
+	*object
+	name    string
+	service *service
+}
+
+// scope is what a plugin is attached to. The zero value is global.
+type scope struct {
+	route    *route
+	service  *service
+	consumer *consumer
+}
+
+type plugin struct {
+	*object
+	scope
+	name   string
+	config *object
+	blocks []*Finding
+
+	converted *conversion // cached if it does not depend on the route
+}
+
+func (c *converter) load(file *object) {
+	c.upstreams, c.plugins, c.byName = map[string]*upstream{}, map[scope][]*plugin{}, map[[2]string]any{}
+	switch version := file.text("_format_version"); version {
+	case "1.1", "2.1":
+		c.legacyPaths = true
+	case "3.0", "3":
+	default:
+		file.invalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
+	}
+	c.hashed = !file.flag("_transform", true)
+	c.defaults, c.shared = file.child("_info").child("defaults"), file.child("_plugin_configs")
+	file.ignore("_comment", "_ignore", "_workspace", "_konnect", "vaults", "parameters", "licenses", "workspaces", "ca_certificates", "snis", "rbac_roles")
+	file.ignore("keys", "key_sets", "partials", "custom_entities") // only plugins that block their routes use these
+
+	for _, o := range file.children("certificates", "certificate") {
+		c.register("certificate", o, o)
+		if o.has("snis") || file.has("snis") {
+			c.report(Omitted, o.start, "certificates are not imported; Caddy obtains them for a site or domain, or a domain takes cert and key")
+		}
+	}
+	for _, o := range file.children("upstreams", "upstream") {
+		c.loadUpstream(o)
+	}
+	for _, o := range file.children("targets", "target") {
+		if u, ok := refer[*upstream](o, "upstream", true); ok {
+			u.addTarget(o)
+		}
+	}
+	c.loadConsumers(file)
+	for _, o := range file.children("services", "service") {
+		c.loadService(o)
+	}
+	for _, o := range file.children("routes", "route") {
+		c.loadRoute(o, nil)
+	}
+	c.loadPlugins(file, scope{})
+	for _, s := range c.services {
+		c.loadPlugins(s.object, scope{service: s})
+		s.finish()
+	}
+	for _, r := range c.routes {
+		c.loadPlugins(r.object, scope{route: r})
+	}
+	for _, u := range c.consumers {
+		c.loadPlugins(u.object, scope{consumer: u})
+		u.finish()
+	}
+	for _, group := range file.children("consumer_groups", "consumer group") {
+		c.loadPlugins(group, scope{})
+	}
+	if file.has("filter_chains") {
+		c.attach(&plugin{object: file, name: "filter_chains", config: c.object("", nil), blocks: []*Finding{c.wasm(file)}})
+	}
+	file.finish()
+}
+
+func (c *converter) wasm(o *object) *Finding {
+	return c.report(Blocked, o.line("filter_chains"), "WebAssembly filters have no equivalent and may be guards")
+}
+
+// register makes an entity known by its ID and by the values of some fields.
+func (c *converter) register(kind string, entity any, o *object, fields ...string) {
+	for _, field := range append(fields, "id") {
+		key := [2]string{kind, o.text(field)}
+		if other := c.byName[key]; other != nil && other != entity {
+			o.invalid(field, "is already used by another "+kind)
+		}
+		if key[1] != "" {
+			c.byName[key] = entity
+		}
+	}
+}
+
+// refer resolves the field that is named after a kind.
+func refer[T any](o *object, kind string, required bool) (T, bool) {
+	if required && !o.has(kind) {
+		o.invalid(kind, "is required")
+	}
+	return referBy[T](o, kind, kind)
+}
+
+// referBy resolves a field with a name, an ID, or a mapping that has one of them.
+func referBy[T any](o *object, field, kind string) (entity T, ok bool) {
+	if !o.has(field) {
+		return entity, false
+	}
+	var name string
+	if o.node(field).Kind == yaml.MappingNode {
+		ref := o.child(field)
+		name = cmp.Or(ref.text("id"), ref.text("name"), ref.text("username"))
+	} else {
+		name = o.text(field)
+	}
+	if entity, ok = o.c.byName[[2]string{kind, name}].(T); !ok {
+		o.invalid(field, fmt.Sprintf("refers to %.128q, but the file has no such %s", name, kind))
+	}
+	return entity, ok
+}
+
+func (c *converter) loadRoute(o *object, parent *service) {
+	o.merge(c.defaults.node("route"))
+	r := &route{object: o, service: parent}
+	if s, ok := refer[*service](o, "service", false); ok {
+		r.service = s
+	}
+	if wanted := o.text("name"); wanted == "" && r.service != nil {
+		r.name = c.name("route", r.service.name)
+	} else {
+		r.name = c.rename("route", wanted, o.start)
+	}
+	o.what = "route " + r.name
+	c.register("route", r, o, "name")
+	c.routes = append(c.routes, r)
+}
+
+// loadPlugins reads the plugins that an entity lists.
+func (c *converter) loadPlugins(owner *object, parent scope) {
+	if parent != (scope{}) && owner.has("filter_chains") {
+		c.attach(&plugin{object: owner, scope: parent, name: "filter_chains", config: c.object("", nil), blocks: []*Finding{c.wasm(owner)}})
+	}
+	for _, o := range owner.children("plugins", "plugin") {
+		p := &plugin{object: o, scope: parent, name: o.text("name")}
+		if p.name == "" {
+			o.invalid("name", "is required")
+		}
+		o.what = fmt.Sprintf("plugin %.64s", p.name)
+		p.config = o.child("config")
+		p.config.what = o.what
+		if name := o.text("_config"); name != "" {
+			if !c.shared.has(name) {
+				o.invalid("_config", "is not in _plugin_configs")
+			}
+			p.config.merge(c.shared.node(name))
+		}
+		p.refer()
+		o.ignore("instance_name", "run_on")
+		if !o.flag("enabled", true) || !servesHTTP(o.texts("protocols")) {
+			continue
+		}
+		if o.has("ordering") {
+			c.report(Omitted, o.line("ordering"), "%s: ordering; the steps have Kong's default order", o.what)
+		}
+		if o.has("consumer_group") || owner.what == "consumer group" {
+			p.blocks = append(p.blocks, c.report(Blocked, o.start, "%s applies to a consumer group, which has no equivalent", o.what))
+			p.name += " for a consumer group" // it overrides no other plugin
+		}
+		for _, name := range []string{"condition", "partials"} {
+			if o.has(name) {
+				p.blocks = append(p.blocks, c.report(Blocked, o.line(name), "%s: %s has no equivalent", o.what, name))
+			}
+		}
+		o.finish()
+		c.attach(p)
+	}
+}
+
+func (p *plugin) refer() {
+	if r, ok := refer[*route](p.object, "route", false); ok {
+		p.route = r
+	}
+	if s, ok := refer[*service](p.object, "service", false); ok {
+		p.service = s
+	}
+	if u, ok := refer[*consumer](p.object, "consumer", false); ok {
+		p.consumer = u
+	}
+}
+
+// attach indexes an enabled plugin.
+func (c *converter) attach(p *plugin) {
+	if p.consumer != nil && slices.Contains(beforeIdentity, p.name) {
+		c.report(Differs, p.start, "%s is left out, because Kong cannot apply it to a consumer", p.what)
+		return
+	}
+	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
+	if twin, ok := c.byName[key].(*plugin); ok && p.blocks == nil {
+		if !isEmpty(p.node("config")) || !isEmpty(twin.node("config")) || p.has("_config") || twin.has("_config") {
+			c.fail(p.start, "%s is already configured for the same route, service and consumer at line %d", p.what, twin.start)
+		}
+		return
+	}
+	c.byName[key] = p
+	at := scope{route: p.route, service: p.service}
+	c.plugins[at] = append(c.plugins[at], p)
+}
+
+// servesHTTP reports whether a list of protocols is the default or has one that is based on HTTP.
+func servesHTTP(protocols []string) bool {
+	return len(protocols) == 0 || slices.ContainsFunc(protocols, func(p string) bool {
+		return !slices.Contains([]string{"tcp", "tls", "tls_passthrough", "udp"}, p)
+	})
+}

@@ -1,0 +1,220 @@
+package kong
+
+import (
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// predicate is a comparison in a route expression, or a negated group of them.
+type predicate struct {
+	field, operator, value string
+	condition              string // empty if there is no equivalent
+}
+
+// alternatives is an expression in disjunctive normal form.
+type alternatives [][]predicate
+
+const maxAlternatives = 64
+
+// tokens is the input of a recursive descent parser.
+type tokens struct {
+	rest   []string
+	depth  int
+	failed bool
+}
+
+const maxNesting = 32
+
+func (t *tokens) next() string {
+	if len(t.rest) == 0 {
+		t.failed = true
+		return ""
+	}
+	token := t.rest[0]
+	t.rest = t.rest[1:]
+	return token
+}
+
+func (t *tokens) accept(token string) bool {
+	if t.failed || len(t.rest) == 0 || t.rest[0] != token {
+		return false
+	}
+	t.rest = t.rest[1:]
+	return true
+}
+
+func (t *tokens) expect(token string) { t.failed = !t.accept(token) }
+
+// nest counts a level of recursion until the result is called.
+func (t *tokens) nest() func() {
+	t.depth++
+	t.failed = t.failed || t.depth > maxNesting
+	return func() { t.depth-- }
+}
+
+var expressionToken = regexp.MustCompile(`r#"(?s:.*?)"#|"(?:[^"\\]|\\.)*"|&&|\|\||[!=^<>]=|=\^|not in\b|[\w.:/-]+|\S`)
+
+// expressionMatches converts a route of Kong's expressions router, which ranks above all other routes.
+func (c *converter) expressionMatches(ch *chain) (all []*match) {
+	r := ch.route
+	t := &tokens{rest: expressionToken.FindAllString(r.text("expression"), -1)}
+	parsed := t.expression()
+	if t.failed || len(t.rest) > 0 {
+		r.invalid("expression", "cannot be parsed")
+		return nil
+	}
+	for _, predicates := range parsed {
+		m := &match{chain: ch, path: prefixRule("/"), rank: rank{expression: 1, priority: r.integer("priority", 0)}}
+		for _, p := range predicates {
+			if !m.require(p) {
+				m.inexact = c.report(Blocked, r.line("expression"), "%s: a part of the expression has no equivalent", r.what)
+			}
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+// require adds a predicate, as a field of the route if possible.
+func (m *match) require(p predicate) (ok bool) {
+	firstPath := p.field == "http.path" && m.path.test == ""
+	switch {
+	case firstPath && p.operator == "==" && strings.HasPrefix(p.value, "/"):
+		m.path = exactRule(p.value)
+	case firstPath && p.operator == "^=" && strings.HasPrefix(p.value, "/"):
+		m.path = prefixRule(p.value)
+	case firstPath && p.operator == "~" && strings.HasPrefix(p.value, "^") && !strings.Contains(p.value, "|"):
+		m.path, ok = regexpRule(p.value)
+		return ok
+	case p.field == "http.method" && p.operator == "==" && m.methods == nil && methodName.MatchString(p.value):
+		m.methods = []string{p.value}
+	case p.field == "http.host" && p.operator == "==" && m.hosts == nil && !strings.Contains(p.value, "*") && validHosts([]string{p.value}):
+		m.hosts = []string{strings.ToLower(p.value)}
+	case p.condition == "":
+		return false
+	default:
+		m.conditions = append(m.conditions, p.condition)
+		return p.field != "http.path" || p.operator == "!=" || !m.strips // what Kong would strip is unknown
+	}
+	return true
+}
+
+func (t *tokens) expression() alternatives {
+	defer t.nest()()
+	result, mixed := t.term(), map[string]bool{}
+	for {
+		switch {
+		case t.accept("||"):
+			result, mixed["||"] = append(result, t.term()...), true
+		case t.accept("&&"):
+			var product alternatives
+			for _, right := range t.term() {
+				for _, left := range result {
+					product = append(product, slices.Concat(left, right))
+				}
+			}
+			result, mixed["&&"] = product, true
+		default:
+			return result
+		}
+		if len(result) > maxAlternatives || len(mixed) > 1 { // Kong's documentation defines no precedence
+			result = alternatives{{{}}}
+		}
+	}
+}
+
+func (t *tokens) term() alternatives {
+	negated := t.accept("!")
+	if !t.accept("(") {
+		t.failed = t.failed || negated
+		return alternatives{{t.predicate()}}
+	}
+	inner := t.expression()
+	t.expect(")")
+	if !negated {
+		return inner
+	}
+	var conditions []string
+	for _, predicates := range inner {
+		var all []string
+		for _, p := range predicates {
+			if p.condition == "" {
+				return alternatives{{{}}}
+			}
+			all = append(all, p.condition)
+		}
+		conditions = append(conditions, and(all...))
+	}
+	return alternatives{{{condition: "!(" + strings.Join(conditions, " || ") + ")"}}}
+}
+
+func (t *tokens) predicate() (p predicate) {
+	var functions []string
+	for p.field = t.next(); t.accept("("); p.field = t.next() {
+		functions = append(functions, p.field)
+	}
+	for range functions {
+		t.expect(")")
+	}
+	p.operator, p.value = t.next(), t.next()
+	if raw, ok := strings.CutPrefix(p.value, `r#"`); ok {
+		p.value = strings.TrimSuffix(raw, `"#`)
+	} else if strings.HasPrefix(p.value, `"`) {
+		var err error
+		p.value, err = strconv.Unquote(p.value)
+		t.failed = t.failed || err != nil
+	}
+	p.condition = p.convert(slices.Contains(functions, "lower"))
+	if functions != nil {
+		p.operator = "" // it cannot become a field of the route
+	}
+	return p
+}
+
+var (
+	placeholders = map[string]string{"http.path": "{path}", "http.method": "{method}", "http.host": "{host}", "net.protocol": "{scheme}"}
+	comparisons  = map[string]string{"==": "==", "!=": "==", "^=": "startsWith", "=^": "endsWith", "contains": "contains"}
+)
+
+// convert returns the predicate as a condition, or "".
+func (p predicate) convert(lower bool) string {
+	header, isHeader := strings.CutPrefix(p.field, "http.headers.")
+	comparison, placeholder := comparisons[p.operator], placeholders[p.field]
+	expr := anchored(comparison, literalRegexp(p.value))
+	if p.operator == "~" {
+		expr = p.value
+	}
+	fold := lower || p.field == "http.host"
+	if fold {
+		expr = "(?i)" + expr
+	}
+	expr, ok := braceless(expr)
+	var condition string
+	switch {
+	case p.field == "net.src.ip" && validRange(p.value) && slices.Contains([]string{"==", "!=", "in", "not in"}, p.operator):
+		condition = "remote_ip(" + quote(p.value) + ")"
+	case !ok || comparison == "" && p.operator != "~":
+		return ""
+	case isHeader && headerName.MatchString(header) && !sensitiveName.MatchString(header) && p.operator != "!=":
+		condition = "header_regexp(" + quoteAll([]string{strings.ReplaceAll(header, "_", "-"), expr}) + ")"
+	case placeholder == "":
+		return ""
+	case fold || p.operator == "~":
+		condition = placeholder + ".matches(" + quote(expr) + ")"
+	default:
+		condition = compare(placeholder, comparison, p.value)
+	}
+	if p.operator == "!=" || p.operator == "not in" {
+		return not(condition)
+	}
+	return condition
+}
+
+func validRange(text string) bool {
+	_, notPrefix := netip.ParsePrefix(text)
+	addr, notAddress := netip.ParseAddr(text)
+	return notPrefix == nil || notAddress == nil && addr.Zone() == ""
+}

@@ -1,0 +1,117 @@
+package kong
+
+import (
+	"cmp"
+	"encoding/base64"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// convertJWT returns one jwt step for each credential of the consumers that the rules admit.
+func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
+	config, c := p.config, p.c
+	claim := cmp.Or(config.text("key_claim_name"), "iss")
+	if claim == "kid" {
+		c.report(Differs, config.line("key_claim_name"), "%s: kid is not compared; a token is accepted if any of the keys has signed it", p.what)
+	}
+	if !slices.Contains(config.texts("claims_to_verify"), "exp") {
+		c.report(Differs, p.start, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.what)
+	}
+	if config.number("maximum_expiration", 0) > 0 {
+		p.unsupported(v, true, config, "maximum_expiration")
+	}
+	if slices.ContainsFunc(config.texts("header_names"), func(name string) bool { return !strings.EqualFold(name, "authorization") }) {
+		c.report(Omitted, config.line("header_names"), "%s: header_names; tokens are read only from Authorization", p.what)
+	}
+	if slices.ContainsFunc(config.texts("uri_param_names"), func(name string) bool { return name != "jwt" }) {
+		c.report(Omitted, config.line("uri_param_names"), "%s: uri_param_names; tokens are not read from the query", p.what)
+	}
+	cookies := append(config.texts("cookie_names"), "")
+	if len(cookies) > 2 {
+		c.report(Omitted, config.line("cookie_names"), "%s: only the first of cookie_names is read", p.what)
+	}
+	encoded := config.flag("secret_is_base64", false)
+	var logins []login
+	var unusable []*Finding
+	for _, u := range c.owners[jwtList] {
+		for _, o := range u.credentials[jwtList] {
+			if !rules.admits(u) {
+				continue
+			}
+			name := o.text("key")
+			key, problem := c.jwtKey(u, o, encoded)
+			if _, ok := token(literalRegexp(name)); problem == "" && (name == "" || !ok) {
+				problem = "has no usable key, the value that the claim " + claim + " must have"
+			}
+			if problem != "" {
+				unusable = append(unusable, c.report(Omitted, o.start, "the JWT credential of consumer %s %s", u.name, problem))
+				continue
+			}
+			var required options
+			switch claim {
+			case "iss":
+				required = options{{"issuer", name}}
+			case "kid":
+			default:
+				required = options{{"claims", options{{claim, name}}}}
+			}
+			m.verify = append(m.verify, step{policy: "jwt", options: append(required, key()).with("cookie", cookies[0])})
+			logins = append(logins, login{name, u})
+		}
+	}
+	switch {
+	case m.verify == nil && unusable != nil && sole:
+		for _, f := range unusable {
+			f.Severity = Blocked
+		}
+		v.blocks = append(v.blocks, unusable...)
+	case m.verify == nil:
+	case len(m.verify) >= resource.MaxSteps:
+		v.blocks = append(v.blocks, c.report(Blocked, p.start, "%s has more than %d credentials; use one issuer with a JWKS", p.what, resource.MaxSteps-1))
+		m.verify = m.verify[:1]
+	case claim == "iss" && !sole:
+		m.identify = []step{identifyBy("{http.auth.user.iss}", logins).only("{http.auth.user.iss} != ''")}
+	case claim == "iss" || sole && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer }):
+		m.identify = []step{identifyBy("{http.auth.user.iss}", logins)}
+	default:
+		m.unknown = true
+		c.report(Differs, config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.what, identityHeader)
+	}
+	return m
+}
+
+// jwtKey returns a function that stores a credential's secret if it has one, and returns the option that verifies
+// its tokens.
+func (c *converter) jwtKey(u *consumer, o *object, encoded bool) (key func() option, problem string) {
+	o.ignore("consumer", "secret", "rsa_public_key", "algorithm")
+	defer o.finish()
+	algorithm := cmp.Or(o.text("algorithm"), "HS256")
+	minimum, symmetric := map[string]int{"HS256": 32, "HS384": 48, "HS512": 64}[algorithm]
+	if !symmetric {
+		public := strings.TrimSpace(o.text("rsa_public_key")) + "\n"
+		if _, err := jwt.Public(public); err != nil || strings.Contains(public, "PRIVATE") {
+			return nil, "has no valid public key in rsa_public_key"
+		}
+		return func() option { return option{"key", public} }, ""
+	}
+	var secret expanded
+	if node := o.scalar("secret"); node != nil {
+		secret = c.require(node)
+	}
+	if encoded {
+		text := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(secret.text)
+		decoded, err := base64.RawStdEncoding.DecodeString(text)
+		if err != nil || !utf8.Valid(decoded) {
+			return nil, "has a binary secret, which cannot be stored; replace it with a string"
+		}
+		secret = expanded{text: string(decoded)}
+	}
+	if len(secret.text) < minimum {
+		return nil, "has a secret that is shorter than the hash of " + algorithm + ", which RFC 7518 forbids; replace it here and at the issuer"
+	}
+	return func() option { return option{"secret", c.secret(o.start, u.name+"-jwt", secret.text, secret.variable)} }, ""
+}

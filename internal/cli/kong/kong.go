@@ -1,0 +1,253 @@
+// Package kong converts a declarative configuration of Kong Gateway or decK to resources.
+//
+// The conversion fails closed. A setting that may restrict access and has no equivalent makes its routes respond 501,
+// and everything that is not converted is a [Finding] with its line. No finding or error contains a configured value
+// that could be a credential.
+package kong
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Options configure [Convert].
+type Options struct {
+	// File is the name of the file, for errors.
+	File string
+	// Namespace is the namespace of the resources.
+	Namespace string
+	// Getenv returns the value of a variable, or "".
+	Getenv func(name string) string
+
+	// passwordHashes has the stored bcrypt hashes by user name. One that still matches is reused, so that repeating
+	// an import changes nothing.
+	passwordHashes map[string][]string
+}
+
+// Severity says what a [Finding] means for the imported routes.
+type Severity int
+
+// The severities, in ascending order.
+const (
+	// Differs marks a setting that works differently, or that belongs in the Caddyfile.
+	Differs Severity = iota
+	// Omitted marks a setting that was not converted. Leaving it out admits no additional client.
+	Omitted
+	// Blocked marks a setting that was not converted and may be a guard. Its routes respond 501.
+	Blocked
+)
+
+// Finding is a difference between the file and the resources.
+type Finding struct {
+	Line     int
+	Severity Severity
+	Problem  string
+	// Routes are the routes that respond 501 because of it.
+	Routes []string
+}
+
+// String describes the finding, without its line.
+func (f *Finding) String() string {
+	const named = 5
+	switch n := len(f.Routes); {
+	case f.Severity == Differs:
+		return f.Problem
+	case n == 0:
+		return "not converted: " + f.Problem
+	case n == 1:
+		return fmt.Sprintf("not converted: %s; route %s responds 501", f.Problem, f.Routes[0])
+	case n > named:
+		return fmt.Sprintf("not converted: %s; routes %s and %d more respond 501", f.Problem, strings.Join(f.Routes[:named], ", "), n-named)
+	}
+	return fmt.Sprintf("not converted: %s; routes %s respond 501", f.Problem, strings.Join(f.Routes, ", "))
+}
+
+// Result is a converted file.
+type Result struct {
+	// Objects are valid resources. They include secrets with their values, and no namespace.
+	Objects []resource.Object
+	// Findings are sorted by line.
+	Findings []*Finding
+	// Lines has the line that each resource comes from.
+	Lines map[resource.Key]int
+
+	sources map[resource.Key]string // the variable that holds the whole value of a key or secret
+}
+
+// Incomplete counts the findings that need manual work.
+func (r *Result) Incomplete() (n int) {
+	for _, f := range r.Findings {
+		if f.Severity > Differs {
+			n++
+		}
+	}
+	return n
+}
+
+// converter holds the state of one conversion.
+type converter struct {
+	Options
+	*Result
+	entities
+
+	variables []variable
+	errs      []*manifest.Error
+	failed    map[place]bool
+	found     map[place]*Finding
+	names     map[resource.Key]int // how often each name was requested
+	secrets   map[string]string    // names by value
+	modules   map[string]string    // names by source
+	hashes    map[[2]string]string // by user name and password
+}
+
+// place identifies an error or a finding, which is reported once however many routes it affects.
+type place struct {
+	line int
+	text string
+}
+
+var versionKey = regexp.MustCompile(`(?m)(^ {0,4}|[{,]\s*)["']?_format_version["']?\s*:`)
+
+// Detect reports whether a text is meant as a Kong configuration, even if it is malformed.
+func Detect(text []byte) bool {
+	if !bytes.Contains(text, []byte("_format_version")) {
+		return false
+	}
+	c := newConverter(Options{})
+	root, err := c.parse(text)
+	if err != nil {
+		return versionKey.Match(text)
+	}
+	return c.object("the file", root).values["_format_version"] != nil
+}
+
+func newConverter(options Options) *converter {
+	return &converter{
+		Options: options,
+		Result:  &Result{Lines: map[resource.Key]int{}, sources: map[resource.Key]string{}},
+		failed:  map[place]bool{}, found: map[place]*Finding{}, names: map[resource.Key]int{},
+		secrets: map[string]string{}, modules: map[string]string{}, hashes: map[[2]string]string{},
+	}
+}
+
+// quotedTag matches where a syntax error would show a password that begins with ! and has no quotes.
+var quotedTag = regexp.MustCompile(`the tag !\S*`)
+
+// Convert converts a file in YAML or JSON. The error joins a [*manifest.Error] for each problem.
+func Convert(text []byte, options Options) (*Result, error) {
+	c := newConverter(options)
+	root, err := c.parse(text)
+	if err != nil {
+		located, ok := errors.AsType[*manifest.Error](err)
+		if !ok {
+			located = &manifest.Error{Err: err}
+		}
+		located.File, located.Err = c.File, errors.New(quotedTag.ReplaceAllString(located.Err.Error(), "a YAML tag"))
+		return nil, located
+	}
+	c.load(c.object("the file", root))
+	if c.errs == nil {
+		c.convertConsumers()
+		c.convertRoutes()
+	}
+	if c.errs == nil {
+		c.validate()
+	}
+	if c.errs != nil {
+		return nil, c.joinErrors()
+	}
+	slices.SortStableFunc(c.Findings, func(a, b *Finding) int { return cmp.Compare(a.Line, b.Line) })
+	return c.Result, nil
+}
+
+func (c *converter) validate() {
+	for _, obj := range c.Objects {
+		if err := obj.Validate(); err != nil {
+			c.fail(c.Lines[obj.Key()], "%s %s: %s", obj.Key().Kind, obj.Key().Name, strings.ReplaceAll(err.Error(), "\n", "; "))
+		}
+	}
+}
+
+func (c *converter) joinErrors() error {
+	const shown = 20
+	slices.SortStableFunc(c.errs, func(a, b *manifest.Error) int { return cmp.Compare(a.Line, b.Line) })
+	var errs []error
+	for _, err := range c.errs[:min(len(c.errs), shown)] {
+		errs = append(errs, err)
+	}
+	if len(c.errs) > shown {
+		errs = append(errs, fmt.Errorf("and %d more errors", len(c.errs)-shown))
+	}
+	return errors.Join(errs...)
+}
+
+// fail records an error in the file.
+func (c *converter) fail(line int, format string, args ...any) {
+	if at := (place{line, fmt.Sprintf(format, args...)}); !c.failed[at] {
+		c.failed[at] = true
+		c.errs = append(c.errs, &manifest.Error{File: c.File, Line: line, Err: errors.New(at.text)})
+	}
+}
+
+// report records a finding. The caller attaches one that is [Blocked] to the routes that it affects.
+func (c *converter) report(severity Severity, line int, format string, args ...any) *Finding {
+	at := place{line, fmt.Sprintf(format, args...)}
+	if c.found[at] == nil {
+		c.found[at] = &Finding{Line: line, Severity: severity, Problem: at.text}
+		c.Findings = append(c.Findings, c.found[at])
+	}
+	return c.found[at]
+}
+
+func (c *converter) add(line int, obj resource.Object) {
+	c.Objects = append(c.Objects, obj)
+	c.Lines[obj.Key()] = line
+}
+
+var notInNames = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
+
+// name returns a valid, unused name for a resource that is as close as possible to the wanted one.
+func (c *converter) name(kind, wanted string) string {
+	base := cmp.Or(strings.TrimLeft(notInNames.ReplaceAllString(wanted, "-"), "._-"), kind)
+	key := resource.Key{Kind: kind, Name: base[:min(len(base), resource.MaxNameLength-16)]}
+	c.names[key]++
+	if n := c.names[key]; n > 1 {
+		for {
+			numbered := resource.Key{Kind: kind, Name: key.Name + "-" + strconv.Itoa(c.names[key])}
+			if c.names[numbered] == 0 {
+				c.names[numbered]++
+				return numbered.Name
+			}
+			c.names[key]++
+		}
+	}
+	return key.Name
+}
+
+// rename is like name for a name that the file has, and reports if it changes.
+func (c *converter) rename(kind, wanted string, line int) string {
+	name := c.name(kind, wanted)
+	if wanted != "" && name != wanted {
+		c.report(Differs, line, "%s %.128q is named %s here", kind, wanted, name)
+	}
+	return name
+}
+
+// secret stores a value once, and returns the name of its secret.
+func (c *converter) secret(line int, name, value, variable string) string {
+	if c.secrets[value] == "" {
+		s := &resource.Secret{Name: c.name("secret", name), Namespace: c.Namespace, Data: value}
+		c.add(line, s)
+		c.secrets[value], c.sources[s.Key()] = s.Name, variable
+	}
+	return c.secrets[value]
+}

@@ -1,0 +1,175 @@
+package kong
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// match is one way to match a Kong route: one of its paths, or one alternative of its expression. Kong ranks them
+// separately.
+type match struct {
+	*chain
+	path       pathRule
+	hosts      []string
+	methods    []string
+	conditions []string
+	rank       rank
+	// inexact says why it matches more requests than in Kong. It then responds 501.
+	inexact *Finding
+
+	exclusions []string // conditions that leave requests to matches with a higher rank
+	shadowed   bool
+}
+
+// rank orders matches as Kong's default router does. Higher elements win, from left to right.
+type rank struct {
+	expression, criteria, plainHosts, headers, regexp, priority, length int
+}
+
+func (r rank) compare(other rank) int {
+	list := func(r rank) []int {
+		return []int{r.expression, r.criteria, r.plainHosts, r.headers, r.regexp, r.priority, r.length}
+	}
+	return slices.Compare(list(r), list(other))
+}
+
+var (
+	legacyPrefix = regexp.MustCompile(`^[a-zA-Z0-9._~/%-]*$`)
+	hostPort     = regexp.MustCompile(`:\d+$`)
+	methodName   = regexp.MustCompile(`^[A-Z][A-Z-]*$`)
+)
+
+// matches reads the matching fields of a route.
+func (c *converter) matches(ch *chain) (all []*match) {
+	r := ch.route
+	if r.has("expression") {
+		return c.expressionMatches(ch)
+	}
+	base := match{chain: ch, path: prefixRule("/")}
+	for _, method := range r.texts("methods") {
+		if method = strings.ToUpper(method); !methodName.MatchString(method) {
+			r.invalid("methods", "must list methods such as GET")
+		}
+		base.methods = append(base.methods, method)
+	}
+	base.readHosts()
+	base.readHeaders()
+	if names := r.texts("snis"); names != nil {
+		base.conditions = append(base.conditions, or(not("protocol('https')"), hostTest("{http.request.tls.server_name}", names)))
+	}
+	for _, name := range []string{"methods", "hosts", "headers", "snis", "paths"} {
+		if r.has(name) {
+			base.rank.criteria++
+		}
+	}
+	if base.rank.criteria == 0 {
+		r.invalid("paths", "or one of hosts, methods, headers and snis is required")
+	}
+	for _, name := range []string{"sources", "destinations"} {
+		if r.has(name) {
+			base.inexact = c.report(Blocked, r.line(name), "%s: %s has no equivalent", r.what, name)
+		}
+	}
+	for _, path := range r.texts("paths") {
+		m := base
+		m.readPath(path)
+		all = append(all, &m)
+	}
+	if all == nil {
+		all = []*match{&base}
+	}
+	return all
+}
+
+func (m *match) readPath(path string) {
+	r, c := m.route, m.route.c
+	expr, isRegexp := strings.CutPrefix(path, "~")
+	switch {
+	case isRegexp || c.legacyPaths && !legacyPrefix.MatchString(path):
+		var ok bool
+		if m.path, ok = regexpRule(expr); !ok {
+			m.inexact = c.report(Blocked, r.line("paths"), "%s: the regular expression of a path is invalid in RE2, too complex, or has a percent-escape", r.what)
+		}
+		m.rank.regexp, m.rank.priority = 1, r.integer("regex_priority", 0)
+	case !strings.HasPrefix(path, "/"):
+		r.invalid("paths", "must begin with / or, for a regular expression, with ~/")
+	default:
+		m.path = prefixRule(path)
+		m.rank.length = len(m.path.literal)
+		if strings.ContainsAny(path, "*{([") {
+			c.report(Differs, r.line("paths"), "%s: the path %.128s is a literal prefix, as in Kong; a regular expression begins with ~", r.what, path)
+		}
+	}
+}
+
+func (m *match) readHosts() {
+	r := m.route
+	for _, host := range r.texts("hosts") {
+		if hostPort.MatchString(host) {
+			r.c.report(Differs, r.line("hosts"), "%s: hosts match on every port", r.what)
+		}
+		if host = strings.ToLower(hostPort.ReplaceAllString(host, "")); !slices.Contains(m.hosts, host) {
+			m.hosts = append(m.hosts, host)
+		}
+	}
+	if m.hosts != nil && !strings.Contains(strings.Join(m.hosts, ""), "*") {
+		m.rank.plainHosts = 1
+	}
+	if m.hosts != nil && !validHosts(m.hosts) { // such as example.*
+		m.hosts, m.conditions = nil, append(m.conditions, hostTest("{host}", m.hosts))
+	}
+}
+
+func validHosts(hosts []string) bool {
+	probe := resource.Route{Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{"/"}, Hosts: slices.Clone(hosts)}
+	return probe.Validate() == nil
+}
+
+// hostTest returns a condition that a placeholder has one of some host names, in which * stands for any labels.
+func hostTest(placeholder string, hosts []string) string {
+	alternatives := make([]string, len(hosts))
+	for i, host := range hosts {
+		alternatives[i] = strings.ReplaceAll(literalRegexp(host), `\*`, ".+")
+	}
+	return placeholder + ".matches(" + quote(`(?i)^(`+strings.Join(alternatives, "|")+`)\.?$`) + ")"
+}
+
+func (m *match) readHeaders() {
+	r := m.route
+	headers := r.child("headers")
+	for _, key := range headers.keys {
+		var alternatives []string
+		for _, value := range headers.texts(key.Value) {
+			expr, isRegexp := strings.CutPrefix(value, "~*")
+			if !isRegexp {
+				expr = "^" + literalRegexp(value) + "$"
+			}
+			alternatives = append(alternatives, expr)
+		}
+		if alternatives == nil {
+			continue
+		}
+		m.rank.headers++
+		expr, ok := braceless("(?i)" + strings.Join(alternatives, "|"))
+		switch {
+		case sensitiveName.MatchString(key.Value):
+			m.inexact = r.c.report(Blocked, key.Line, "%s matches the header %.64s, whose value may be a secret that a condition would show; use key-auth", r.what, key.Value)
+		case !ok || !headerName.MatchString(key.Value):
+			m.inexact = r.c.report(Blocked, key.Line, "%s: the match on the header %.64s has no equivalent", r.what, key.Value)
+		default:
+			m.conditions = append(m.conditions, "header_regexp("+quoteAll([]string{key.Value, expr})+")")
+		}
+	}
+}
+
+// when returns the condition of the route.
+func (m *match) when() string {
+	conditions := slices.Concat(m.conditions, m.exclusions)
+	if m.path.partial {
+		conditions = slices.Insert(conditions, 0, m.path.test)
+	}
+	return and(conditions...)
+}

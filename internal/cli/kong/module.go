@@ -1,0 +1,226 @@
+package kong
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// secretHelper throws for a missing secret, which would otherwise equal a missing header.
+const secretHelper = `import { getSecret } from "dgate/secret";
+
+function secret(name: string): string {
+  const value = getSecret(name);
+  if (value === null) throw new Error("missing secret " + name);
+  return value;
+}
+`
+
+// transformerModule adds a step with a generated module that applies edits to a request.
+func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
+	owner := "global" // the names must not collide with those that another file brings into the namespace
+	switch {
+	case p.route != nil:
+		owner = p.route.name
+	case p.service != nil:
+		owner = p.service.name
+	case p.consumer != nil:
+		owner = p.consumer.name
+	}
+	var values, statements []string
+	for _, e := range edits {
+		target, name := "headers", string(encode(e.name))
+		if e.target == "querystring" {
+			target = "query"
+		}
+		value := string(encode(e.value.text))
+		if e.action != "remove" && e.action != "rename" {
+			code, ok := c.compileTemplate(owner, e)
+			if !ok {
+				v.blocks = append(v.blocks, c.report(Blocked, e.value.line, "%s: the Lua template for %.64s is too complex; rewrite it as a module", p.what, e.name))
+				continue
+			}
+			if !slices.Contains(values, code) {
+				values = append(values, code)
+			}
+			value = "value" + strconv.Itoa(slices.Index(values, code)+1)
+		}
+		statements = append(statements, fmt.Sprintf(map[string]string{
+			"remove":  "%[1]s.del(%[2]s);",
+			"rename":  "if (%[1]s.has(%[2]s)) { const value = %[1]s.get(%[2]s)!; %[1]s.del(%[2]s); %[1]s.set(%[3]s, value); }",
+			"replace": "if (%[1]s.has(%[2]s)) %[1]s.set(%[2]s, %[3]s);",
+			"add":     "if (!%[1]s.has(%[2]s)) %[1]s.set(%[2]s, %[3]s);",
+			"append":  "%[1]s.add(%[2]s, %[3]s);",
+		}[e.action], target, name, value))
+	}
+	if statements == nil {
+		return
+	}
+	for i, code := range values { // all templates see the request as it arrives
+		values[i] = fmt.Sprintf("const value%d = %s;", i+1, code)
+	}
+	body := strings.Join(slices.Concat(values, statements), "\n  ")
+	source := "// Converted from Kong's request-transformer.\n"
+	if strings.Contains(body, "secret(") {
+		source += secretHelper
+	}
+	parts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool { return !strings.Contains(body, part+".") })
+	source += "\nexport const requestModifier: DGate.RequestModifier = (ctx) => {\n  const { " + strings.Join(parts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
+	if c.modules[source] == "" {
+		m := &resource.Module{Name: c.name("module", owner+"-transformer"), Namespace: c.Namespace, Payload: []byte(source), Type: resource.TypeScript}
+		c.add(p.start, m)
+		c.modules[source] = m.Name
+	}
+	v.steps = append(v.steps, step{policy: "module", options: c.modules[source], local: true})
+}
+
+var (
+	luaToken = regexp.MustCompile(`'[^'\\]*'|"[^"\\]*"|[=~]=|\.\.|\w+|\S`)
+	luaName  = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+	// publicLiteral matches the strings of a secret template that are too generic to hide.
+	publicLiteral = regexp.MustCompile(`^((Bearer|Basic|Token)( \w{0,3})?)?$`)
+)
+
+// lua compiles the expressions of a template to TypeScript. It knows headers, query_params, strings, nil, comparisons,
+// and, or, not, concatenation, and the methods sub, lower and upper.
+type lua struct {
+	tokens
+	literal func(string) string
+}
+
+// compileTemplate returns an expression for a value in which $(…) is Lua.
+func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool) {
+	l := &lua{literal: func(text string) string { return string(encode(text)) }}
+	if code, ok = l.template(e.value.text); !ok || !e.secret() {
+		return code, ok
+	}
+	// The second pass stores secrets, now that they are certain to be used.
+	l.literal = func(text string) string {
+		if publicLiteral.MatchString(text) {
+			return string(encode(text))
+		}
+		return "secret(" + string(encode(c.secret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")"
+	}
+	return l.template(e.value.text)
+}
+
+func (l *lua) template(text string) (code string, ok bool) {
+	var parts []string
+	for {
+		before, rest, found := strings.Cut(text, "$(")
+		if before != "" {
+			parts = append(parts, l.literal(before))
+		}
+		if !found {
+			return strings.Join(parts, " + "), !l.failed
+		}
+		l.rest = luaToken.FindAllString(rest, -1)
+		positions := luaToken.FindAllStringIndex(rest, -1)
+		expr := l.binary(0)
+		if l.expect(")"); l.failed || len(parts) > maxNesting {
+			return "", false
+		}
+		parts = append(parts, "String(("+expr+`) || "")`) // nil and false are empty
+		text = rest[positions[len(positions)-len(l.rest)-1][1]:]
+	}
+}
+
+// luaOperators are in ascending order of precedence.
+var luaOperators = [][][2]string{{{"or", "||"}}, {{"and", "&&"}}, {{"==", "==="}, {"~=", "!=="}}, {{"..", "+"}}}
+
+func (l *lua) binary(level int) string {
+	if level == len(luaOperators) {
+		return l.operand()
+	}
+	code := l.binary(level + 1)
+	for {
+		i := slices.IndexFunc(luaOperators[level], func(op [2]string) bool { return l.accept(op[0]) })
+		if i < 0 {
+			return code
+		}
+		operator, right := luaOperators[level][i][1], l.binary(level+1)
+		switch {
+		case operator == "+": // like Lua, these throw for nil
+			code += "!.concat(" + right + "!.toString())"
+		case operator == "&&" && right == `""`: // true in Lua, and false here
+			l.failed = true
+		default:
+			code += " " + operator + " " + right
+		}
+	}
+}
+
+func (l *lua) operand() (code string) {
+	defer l.nest()()
+	switch first := l.next(); {
+	case l.failed:
+		return ""
+	case first == "not":
+		return "!" + l.operand()
+	case first == "nil":
+		return "null"
+	case first == "(":
+		code = "(" + l.binary(0) + ")"
+		l.expect(")")
+	case isLuaString(first):
+		code = l.literal(first[1 : len(first)-1])
+	case first == "headers":
+		code = "headers.get(" + string(encode(strings.ReplaceAll(l.field(), "_", "-"))) + ")"
+	case first == "query_params":
+		code = "query.get(" + string(encode(l.field())) + ")"
+	default:
+		l.failed = true
+	}
+	for l.accept(":") {
+		code += "!" + l.method()
+	}
+	return code
+}
+
+func isLuaString(token string) bool { return len(token) > 1 && (token[0] == '"' || token[0] == '\'') }
+
+// field parses .name or ["name"].
+func (l *lua) field() string {
+	if l.accept(".") {
+		name := l.next()
+		l.failed = l.failed || !luaName.MatchString(name)
+		return name
+	}
+	l.expect("[")
+	name := l.next()
+	if l.expect("]"); l.failed || !isLuaString(name) {
+		l.failed = true
+		return ""
+	}
+	return name[1 : len(name)-1]
+}
+
+func (l *lua) method() (code string) {
+	name := l.next()
+	l.expect("(")
+	position := func() int {
+		n, err := strconv.Atoi(l.next())
+		l.failed = l.failed || err != nil || n < 1
+		return n
+	}
+	switch name {
+	case "lower":
+		code = ".toLowerCase()"
+	case "upper":
+		code = ".toUpperCase()"
+	case "sub":
+		code = ".slice(" + strconv.Itoa(position()-1)
+		if l.accept(",") {
+			code += ", " + strconv.Itoa(position())
+		}
+		code += ")"
+	default:
+		l.failed = true
+	}
+	l.expect(")")
+	return code
+}

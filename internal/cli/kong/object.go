@@ -1,0 +1,266 @@
+package kong
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// object reads a mapping. It records which fields were read, so that no other field goes unnoticed. A field that is
+// null counts as absent.
+type object struct {
+	c      *converter
+	what   string // names it in messages
+	start  int
+	keys   []*yaml.Node
+	values map[string]*yaml.Node
+	lines  map[string]int
+	read   map[string]bool
+}
+
+func resolve(node *yaml.Node) *yaml.Node {
+	for node != nil && node.Kind == yaml.AliasNode {
+		node = node.Alias
+	}
+	if node != nil && node.Kind == yaml.ScalarNode && node.ShortTag() == "!!null" {
+		return nil
+	}
+	return node
+}
+
+// object reads a mapping, which may be nil.
+func (c *converter) object(what string, node *yaml.Node) *object {
+	o := &object{c: c, what: what, values: map[string]*yaml.Node{}, lines: map[string]int{}, read: map[string]bool{}}
+	if node = resolve(node); node == nil {
+		return o
+	}
+	o.start = node.Line
+	if node.Kind != yaml.MappingNode && !isEmpty(node) {
+		c.fail(node.Line, "%s must be a mapping", what)
+	}
+	o.merge(node)
+	return o
+}
+
+// merge adds the fields of a mapping that the object does not have yet.
+func (o *object) merge(node *yaml.Node) {
+	if node = resolve(node); node == nil || node.Kind != yaml.MappingNode {
+		return
+	}
+	var merged []*yaml.Node
+	for i := 0; i+1 < len(node.Content); i += 2 {
+		key, value := node.Content[i], resolve(node.Content[i+1])
+		if key.Kind == yaml.AliasNode {
+			key = key.Alias
+		}
+		switch _, known := o.lines[key.Value]; {
+		case key.Tag == "!!merge" && value != nil && value.Kind == yaml.SequenceNode:
+			merged = append(merged, value.Content...)
+		case key.Tag == "!!merge":
+			merged = append(merged, value)
+		case !known:
+			o.keys, o.values[key.Value], o.lines[key.Value] = append(o.keys, key), value, key.Line
+		}
+	}
+	for _, m := range merged {
+		o.merge(m)
+	}
+}
+
+// isEmpty reports whether a value has no content. Lua does not distinguish an empty list from an empty mapping.
+func isEmpty(node *yaml.Node) bool {
+	if node = resolve(node); node == nil {
+		return true
+	}
+	for i := 1; node.Kind == yaml.MappingNode && i < len(node.Content); i += 2 {
+		if !isEmpty(node.Content[i]) {
+			return false
+		}
+	}
+	return node.Kind == yaml.MappingNode || node.Kind == yaml.SequenceNode && len(node.Content) == 0
+}
+
+func (o *object) node(name string) *yaml.Node {
+	o.read[name] = true
+	return o.values[name]
+}
+
+func (o *object) has(name string) bool { return !isEmpty(o.node(name)) }
+
+// line returns the line of a field, or that of the object.
+func (o *object) line(name string) int {
+	if line := o.lines[name]; line > 0 {
+		return line
+	}
+	return o.start
+}
+
+func (o *object) ignore(names ...string) {
+	for _, name := range names {
+		o.read[name] = true
+	}
+}
+
+func (o *object) invalid(name, problem string) {
+	o.c.fail(o.line(name), "%s: %s %s", o.what, name, problem)
+}
+
+func (o *object) scalar(name string) *yaml.Node {
+	node := o.node(name)
+	if node != nil && node.Kind != yaml.ScalarNode {
+		o.invalid(name, "must be a single value")
+		return nil
+	}
+	return node
+}
+
+func (o *object) text(name string) string {
+	if node := o.scalar(name); node != nil {
+		return o.c.require(node).text
+	}
+	return ""
+}
+
+// credential reads a field whose variable may be unset.
+func (o *object) credential(name string) expanded {
+	if node := o.scalar(name); node != nil {
+		return o.c.expand(node)
+	}
+	return expanded{}
+}
+
+// choice reads a field that has one of some values. The first is the default.
+func (o *object) choice(name string, values ...string) string {
+	text := o.text(name)
+	if text != "" && !slices.Contains(values, text) {
+		o.invalid(name, "must be one of "+strings.Join(values, ", "))
+	}
+	return values[max(slices.Index(values, text), 0)]
+}
+
+func (o *object) flag(name string, fallback bool) bool {
+	if o.node(name) == nil {
+		return fallback
+	}
+	switch strings.ToLower(o.text(name)) {
+	case "true", "yes", "on":
+		return true
+	case "false", "no", "off":
+		return false
+	}
+	o.invalid(name, "must be true or false")
+	return fallback
+}
+
+func (o *object) number(name string, fallback float64) float64 {
+	if o.node(name) == nil {
+		return fallback
+	}
+	n, err := strconv.ParseFloat(o.text(name), 64)
+	if err != nil || !(math.Abs(n) < 1<<47) {
+		o.invalid(name, "must be a number")
+		return fallback
+	}
+	return n
+}
+
+func (o *object) integer(name string, fallback int) int {
+	return int(o.number(name, float64(fallback)))
+}
+
+// items returns the elements of a list, without those that are null.
+func (o *object) items(name string) (all []*yaml.Node) {
+	node := o.node(name)
+	if isEmpty(node) && (node == nil || len(node.Content) == 0) {
+		return nil
+	}
+	if node.Kind != yaml.SequenceNode {
+		o.invalid(name, "must be a list")
+		return nil
+	}
+	for _, item := range node.Content {
+		if item = resolve(item); item != nil {
+			all = append(all, item)
+		}
+	}
+	return all
+}
+
+// scalars returns the elements of a list of strings.
+func (o *object) scalars(name string) []*yaml.Node {
+	return slices.DeleteFunc(o.items(name), func(item *yaml.Node) bool {
+		if item.Kind != yaml.ScalarNode {
+			o.c.fail(item.Line, "%s: %s must be a list of strings; put a value with a colon in quotes", o.what, name)
+		}
+		return item.Kind != yaml.ScalarNode
+	})
+}
+
+// texts reads a list of strings. A variable may stand for the whole list.
+func (o *object) texts(name string) (all []string) {
+	if node := o.node(name); node != nil && marker.MatchString(node.Value) {
+		if yaml.Unmarshal([]byte(o.c.require(node).text), &all) != nil {
+			o.invalid(name, "must be a list")
+		}
+		return all
+	}
+	for _, item := range o.scalars(name) {
+		all = append(all, o.c.require(item).text)
+	}
+	return all
+}
+
+func (o *object) integers(name string) (all []int) {
+	for _, text := range o.texts(name) {
+		n, err := strconv.Atoi(text)
+		if err != nil {
+			o.invalid(name, "must be a list of integers")
+		}
+		all = append(all, n)
+	}
+	return all
+}
+
+func (o *object) child(name string) *object {
+	child := o.c.object(o.what+": "+name, o.node(name))
+	if child.start == 0 {
+		child.start = o.start
+	}
+	return child
+}
+
+func (o *object) children(name, what string) (all []*object) {
+	for _, item := range o.items(name) {
+		child := o.c.object(what, item)
+		child.ignore("id", "tags", "created_at", "updated_at", "ws_id", "_comment", "_ignore")
+		all = append(all, child)
+	}
+	return all
+}
+
+// unread returns the fields that have content and were not read.
+func (o *object) unread() (names []string) {
+	for _, key := range o.keys {
+		if !o.read[key.Value] && !isEmpty(o.values[key.Value]) {
+			names = append(names, key.Value)
+		}
+	}
+	return names
+}
+
+// finish rejects the fields that were not read, as Kong does: a misspelled one may hide a guard.
+func (o *object) finish() {
+	for _, name := range o.unread() {
+		hint := ""
+		if near := resource.Nearest(name, slices.Sorted(maps.Keys(o.read))); near != "" {
+			hint = "; did you mean " + near + "?"
+		}
+		o.c.fail(o.line(name), "%s: unknown field %.64q%s", o.what, name, hint)
+	}
+}

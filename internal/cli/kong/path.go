@@ -1,0 +1,174 @@
+package kong
+
+import (
+	"cmp"
+	"net/url"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// pathRule is one path of a Kong route.
+type pathRule struct {
+	literal string // what every matching path begins with
+	pattern string
+	test    string // the rule as a condition; empty for the prefix /
+	partial bool   // whether the pattern matches more than the rule, so that the route needs the test
+	exact   bool   // whether the rule matches only the literal
+
+	// These are set for a regular expression.
+	regexp   string
+	params   map[string]string // the pattern's parameters, by the name and number of their group
+	consumes bool              // whether the expression covers what the wildcard matches
+	// encodedSlash says that the expression matches %2F where it does not match a slash. The test, which sees the
+	// decoded path, then misses paths that Kong matches.
+	encodedSlash bool
+}
+
+var (
+	slashes       = regexp.MustCompile(`//+`)
+	percentEscape = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)
+	patternEscape = strings.NewReplacer("{", "%7B", "}", "%7D", "*", "%2A")
+)
+
+func prefixRule(prefix string) pathRule {
+	literal := urlpath.Normalize(slashes.ReplaceAllString(prefix, "/"))
+	rule := pathRule{literal: literal, pattern: patternEscape.Replace(literal) + "*"}
+	if literal != "/" {
+		rule.test = compare("{path}", "startsWith", unescape(literal))
+	}
+	return rule
+}
+
+func exactRule(path string) pathRule {
+	literal := urlpath.Normalize(path)
+	return pathRule{literal: literal, pattern: patternEscape.Replace(literal), test: compare("{path}", "==", unescape(literal)), exact: true}
+}
+
+func unescape(path string) string {
+	if decoded, err := url.PathUnescape(path); err == nil {
+		return decoded
+	}
+	return path
+}
+
+func (p pathRule) isPrefix() bool { return p.regexp == "" && !p.exact }
+
+// plainWildcard reports whether the pattern is the literal followed by *.
+func (p pathRule) plainWildcard() bool { return p.pattern == patternEscape.Replace(p.literal)+"*" }
+
+// leadingLiteral matches the part of any regular expression that needs no parser.
+var leadingLiteral = regexp.MustCompile(`^(?:/[\w-]+)*/`)
+
+// regexpRule converts a regular expression, which Kong anchors at the start of the path. If that fails, the rule is a
+// prefix that matches at least the same paths.
+func regexpRule(expr string) (rule pathRule, ok bool) {
+	expr = strings.TrimPrefix(expr, "^")
+	whole := "^" + expr
+	if strings.Contains(expr, "|") {
+		whole = "^(?:" + expr + ")"
+	}
+	if strings.Contains(strings.ReplaceAll(expr, `\.`, ""), ".") {
+		whole = "(?s)" + whole // the decoded path can have a line feed
+	}
+	source, ok := braceless(whole)
+	if !ok || percentEscape.MatchString(expr) { // a condition sees the decoded path
+		prefix := leadingLiteral.FindString(expr)
+		if strings.Contains(expr, "|") || strings.IndexAny(expr[len(prefix):], "?*{") == 0 {
+			prefix = "" // an alternative, or an optional slash
+		}
+		return prefixRule(cmp.Or(prefix, "/")), false
+	}
+	re, _ := syntax.Parse(whole, syntax.Perl)
+	parts := re.Sub[min(1, len(re.Sub)):] // after the anchor
+	rule = prefixRule("/")
+	if len(parts) > 0 && isLiteral(parts[0]) && parts[0].Rune[0] == '/' {
+		rule = prefixRule(string(parts[0].Rune))
+	}
+	rule.regexp, rule.test = source, "{path}.matches("+quote(source)+")"
+	rule.partial, rule.encodedSlash = !rule.toPattern(parts), matchesEncodedSlash(re)
+	return rule, true
+}
+
+func matchesEncodedSlash(re *syntax.Regexp) bool {
+	return re.Op == syntax.OpCharClass && inClass(re, '%') && !inClass(re, '/') || slices.ContainsFunc(re.Sub, matchesEncodedSlash)
+}
+
+func inClass(class *syntax.Regexp, r rune) bool {
+	for i := 0; i < len(class.Rune); i += 2 {
+		if class.Rune[i] <= r && r <= class.Rune[i+1] {
+			return true
+		}
+	}
+	return false
+}
+
+func isLiteral(re *syntax.Regexp) bool {
+	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0
+}
+
+// toPattern sets the pattern if each variable part of the expression is a whole segment, or the rest of the path.
+func (p *pathRule) toPattern(parts []*syntax.Regexp) bool {
+	pattern, params, consumes := "", map[string]string{}, false
+	closed := len(parts) > 0 && parts[len(parts)-1].Op == syntax.OpEndText
+	if closed {
+		parts = parts[:len(parts)-1]
+	}
+	for i, part := range parts {
+		last, inner, name := i == len(parts)-1, part, "p"+strconv.Itoa(i)
+		if part.Op == syntax.OpCapture {
+			inner, name = part.Sub[0], cmp.Or(part.Name, name)
+		}
+		switch {
+		case isLiteral(part):
+			pattern += patternEscape.Replace(string(part.Rune))
+			continue
+		case last && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar:
+			name, closed, consumes = "*", false, true
+		case !strings.HasSuffix(pattern, "/") || !isSegment(inner),
+			last && !closed, !last && (!isLiteral(parts[i+1]) || parts[i+1].Rune[0] != '/'):
+			return false
+		case inner.String() == `[^/]+`:
+			pattern += "{" + name + "}"
+		case inner.Op == syntax.OpAlternate:
+			pattern += "{" + name + ":(" + inner.String() + ")}"
+		default:
+			pattern += "{" + name + ":" + inner.String() + "}"
+		}
+		if part.Op == syntax.OpCapture {
+			params[strconv.Itoa(part.Cap)], params[part.Name] = name, name
+		}
+	}
+	if !closed {
+		pattern += "*"
+	}
+	probe := resource.Route{Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{pattern}}
+	if probe.Validate() != nil {
+		return false
+	}
+	p.pattern, p.params, p.consumes = pattern, params, consumes
+	return true
+}
+
+// isSegment reports whether an expression matches only non-empty strings without a slash.
+func isSegment(re *syntax.Regexp) bool {
+	var inSegment func(re *syntax.Regexp) bool
+	inSegment = func(re *syntax.Regexp) bool {
+		switch re.Op {
+		case syntax.OpLiteral:
+			return !slices.Contains(re.Rune, '/')
+		case syntax.OpCharClass:
+			return !inClass(re, '/')
+		case syntax.OpConcat, syntax.OpAlternate, syntax.OpCapture, syntax.OpStar, syntax.OpPlus, syntax.OpQuest, syntax.OpRepeat, syntax.OpEmptyMatch:
+			return !slices.ContainsFunc(re.Sub, func(sub *syntax.Regexp) bool { return !inSegment(sub) })
+		}
+		return false
+	}
+	compiled, err := regexp.Compile("^(?:" + re.String() + ")$")
+	return err == nil && inSegment(re) && !compiled.MatchString("")
+}

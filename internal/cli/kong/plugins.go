@@ -1,0 +1,206 @@
+package kong
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+func convertCorrelationID(p *plugin, v *conversion) {
+	name, echo := cmp.Or(p.config.text("header_name"), "Kong-Request-ID"), p.config.flag("echo_downstream", false)
+	p.config.ignore("generator") // every ID is a UUID
+	if !headerName.MatchString(name) {
+		p.unsupported(v, false, p.config, "header_name")
+		return
+	}
+	v.steps = []step{directives("request_header " + name + " {http.request.uuid}").only("{header." + name + "} == ''")}
+	if echo {
+		v.steps = append(v.steps, directives("header >"+name+" {header."+name+"}"))
+	}
+}
+
+func convertIPRestriction(p *plugin, v *conversion) {
+	var o options
+	for _, names := range [][2]string{{"allow", "whitelist"}, {"deny", "blacklist"}} {
+		ranges := slices.Concat(p.config.texts(names[0]), p.config.texts(names[1]))
+		if slices.ContainsFunc(ranges, func(r string) bool { return !validRange(r) }) {
+			p.config.invalid(names[0], "must list IP addresses or CIDR ranges")
+		}
+		o.set(names[0], ranges)
+	}
+	if o == nil {
+		p.config.invalid("allow", "or deny is required")
+	}
+	p.config.ignore("message")
+	if p.config.integer("status", http.StatusForbidden) != http.StatusForbidden {
+		p.c.report(Differs, p.config.line("status"), "%s: rejected clients get 403", p.what)
+	}
+	v.steps = []step{{policy: "ip", options: o}}
+}
+
+func convertSizeLimit(p *plugin, v *conversion) {
+	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[p.config.choice("size_unit", "megabytes", "kilobytes", "bytes")]
+	size := p.config.integer("allowed_payload_size", 128)
+	if p.config.flag("require_content_length", false) {
+		p.c.report(Differs, p.config.line("require_content_length"), "%s: Content-Length is not required; the limit also applies without it", p.what)
+	}
+	if size <= 0 { // which Caddy takes for no limit
+		p.unsupported(v, true, p.config, "allowed_payload_size")
+		return
+	}
+	v.steps = []step{directives("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
+}
+
+// convertRateLimit names each limit after the plugin's route and service, which in Kong select the counters.
+func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
+	config := p.config
+	name := "global"
+	switch {
+	case p.route != nil:
+		name = "route-" + p.route.name
+	case p.service != nil:
+		name = "service-" + p.service.name
+	}
+	by := ""
+	switch kind := config.choice("limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group"); {
+	case kind == "ip":
+		by = "{client_ip}"
+	case kind == "service":
+		by = "all"
+		if name == "global" && ch.route.service != nil {
+			name = "global-" + ch.route.service.name
+		}
+	case kind == "header" && headerName.MatchString(config.text("header_name")):
+		by = "{header." + config.text("header_name") + "}"
+	case kind == "credential" && ch.identity.placeholder == userPlaceholder:
+		by = "{http.auth.user.key}"
+	case kind != "consumer" && kind != "credential":
+		by = "{client_ip}"
+		p.c.report(Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.what, kind)
+	case ch.identity.placeholder == headerPlaceholder:
+		by = headerPlaceholder
+	}
+	for _, window := range [][2]string{{"second", "1s"}, {"minute", "1m"}, {"hour", "1h"}, {"day", "day"}, {"month", "month"}} {
+		if !config.has(window[0]) {
+			continue
+		}
+		limit := config.integer(window[0], 0)
+		if limit < 1 {
+			config.invalid(window[0], "must be at least 1")
+		}
+		o := options{{"limit", limit}, {"window", window[1]}}.with("by", by).with("name", name)
+		v.steps = append(v.steps, step{policy: "rate-limit", options: o})
+	}
+	if config.has("year") {
+		p.unsupported(v, v.steps == nil, config, "year")
+	} else if v.steps == nil {
+		config.invalid("minute", "or another period is required")
+	}
+	if config.integer("error_code", http.StatusTooManyRequests) != http.StatusTooManyRequests {
+		p.c.report(Differs, config.line("error_code"), "%s: rejected requests get 429", p.what)
+	}
+	config.ignore("header_name", "path", "policy", "fault_tolerant", "hide_client_headers", "error_message", "sync_rate")
+	for _, key := range config.keys {
+		if strings.HasPrefix(key.Value, "redis") { // the cluster shares the counters
+			config.ignore(key.Value)
+		}
+	}
+}
+
+func convertCache(p *plugin, v *conversion) {
+	config := p.config
+	ttl := config.number("cache_ttl", 300)
+	config.ignore("strategy", "memory", "storage_ttl", "cache_control", "response_headers", "response_code", "request_method",
+		"content_type", "ignore_uri_case", "vary_query_params")
+	if config.has("vary_headers") {
+		p.c.report(Omitted, config.line("vary_headers"), "%s: vary_headers; nothing is cached until the upstream sends Vary and you add the policy cache", p.what)
+		return
+	}
+	p.c.report(Differs, p.start, "%s: responses to GET are cached by their Cache-Control, else for cache_ttl, whatever their content type", p.what)
+	v.steps = []step{{policy: "cache", options: options{{"ttl", seconds(ttl)}}}}
+}
+
+// placeholderLike matches what Caddy would expand or reject in a response body. A JSON object does not match.
+var placeholderLike = regexp.MustCompile("\\{[^{}\"]+\\}|\\{\\$|\\\\[{}]|`")
+
+func convertTermination(p *plugin, v *conversion) {
+	config := p.config
+	status, body, contentType := config.integer("status_code", 503), config.text("body"), config.text("content_type")
+	if status < 200 || status > 599 {
+		config.invalid("status_code", "must be from 200 to 599")
+	}
+	if message := config.text("message"); body == "" && message != "" {
+		body, contentType = string(encode(options{{"message", message}})), ""
+	}
+	if config.flag("echo", false) {
+		p.unsupported(v, false, config, "echo")
+	}
+	quotedType, ok := token(cmp.Or(contentType, "application/json"))
+	if !ok || placeholderLike.MatchString(body) {
+		p.c.report(Omitted, p.start, "%s: the body has braces that Caddy reads as a placeholder; only the status is sent", p.what)
+		body = ""
+	}
+	s := directives("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
+	if body == "" && status >= 400 {
+		s = directives("error " + strconv.Itoa(status))
+	} else if body == "" {
+		s = directives("respond " + strconv.Itoa(status))
+	}
+	switch trigger := config.text("trigger"); {
+	case trigger == "":
+		v.responds = true
+	case headerName.MatchString(trigger):
+		s.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
+	default:
+		p.unsupported(v, true, config, "trigger")
+	}
+	v.steps = []step{s}
+}
+
+func convertRedirect(p *plugin, v *conversion) {
+	location, status, suffix := p.config.text("location"), p.config.integer("status_code", 301), ""
+	u, err := url.Parse(location)
+	if err != nil || u.Scheme == "" || u.Host == "" {
+		p.config.invalid("location", "must be an absolute URL")
+		return
+	}
+	if p.config.flag("keep_incoming_path", false) {
+		location, suffix = u.Scheme+"://"+u.Host, "{uri}"
+	}
+	if quoted, _ := token(location); quoted != location || status/100 != 3 {
+		p.unsupported(v, true, p.config, "location")
+		return
+	}
+	v.steps, v.responds = []step{directives("redir " + location + suffix + " " + strconv.Itoa(status))}, true
+}
+
+var (
+	// dropBlankHeader matches Lua that only removes a request header if it is blank, as Supabase's does.
+	dropBlankHeader = regexp.MustCompile(`^local (\w+) = kong\.request\.get_header\("([\w-]+)"\) ` +
+		`if (\w+) == nil or (\w+) == "" or (\w+):find\("\^%s\*\$"\) then kong\.service\.request\.clear_header\("([\w-]+)"\) end$`)
+	// mayReject matches Lua that can replace a response or hide a part of it.
+	mayReject = regexp.MustCompile(`exit|error|assert|status|clear_header|ngx|require|load`)
+)
+
+// convertFunction reports the Lua of pre-function and post-function, by phase.
+func convertFunction(p *plugin, v *conversion) {
+	for _, key := range p.config.keys {
+		for _, node := range p.config.scalars(key.Value) {
+			code := strings.Join(strings.Fields(node.Value), " ")
+			m := dropBlankHeader.FindStringSubmatch(code)
+			switch {
+			case key.Value == "access" && m != nil && m[1] == m[3] && m[1] == m[4] && m[1] == m[5] && m[2] == m[6] && headerName.MatchString(m[2]):
+				v.steps = append(v.steps, directives("request_header -"+m[2]).only("{header."+m[2]+`}.matches('^\\s*$')`))
+			case key.Value == "log", key.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):
+				p.c.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.what, key.Value)
+			default:
+				v.blocks = append(v.blocks, p.c.report(Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.what, key.Value))
+			}
+		}
+	}
+}

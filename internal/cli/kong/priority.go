@@ -1,0 +1,216 @@
+package kong
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Kong prefers the route with the most criteria, then regular expressions, then the longest prefix. The gateway
+// prefers the most specific host, then the most specific pattern. Where the two can disagree, the route that loses in
+// Kong gets a condition that excludes the requests of the winner.
+
+// demoted is the rank of a match that responds 501 only to requests that no other route takes.
+const demoted = -1
+
+// prioritize makes the gateway choose the same match as Kong for every request.
+func (c *converter) prioritize(matches []*match) {
+	for _, m := range matches {
+		if m.inexact != nil && !m.guarded {
+			m.rank = rank{expression: demoted} // it protects nothing, so it need not take requests from routes that work
+		}
+	}
+	// Kong leaves ties to chance. Of two that match alike, a guarded route wins here, then the first in the file.
+	ordered := slices.Clone(matches)
+	slices.SortStableFunc(ordered, func(a, b *match) int {
+		return cmp.Or(b.rank.compare(a.rank), cmp.Compare(btoi(b.guarded), btoi(a.guarded)))
+	})
+	rivals := findRivals(ordered)
+	for i, m := range ordered {
+		var ifConditional []*match
+		for _, j := range slices.Compact(slices.Sorted(slices.Values(rivals[i]))) {
+			switch winner := ordered[j]; {
+			case m.shadowed || winner.shadowed || !overlap(winner, m):
+			case winner.rank == m.rank && !(samePattern(winner, m) && winner.path.test == m.path.test && slices.Equal(winner.conditions, m.conditions)):
+			case winner.chain == m.chain && !m.strips && m.uri == nil && !samePattern(winner, m): // either gives the same result
+			case preferred(winner, m):
+				if winner.path.partial {
+					m.excludeEncodedSlash(winner)
+				}
+			case sameHostClass(winner, m) && samePattern(winner, m) && (winner.path.partial || winner.conditions != nil):
+				m.excludeEncodedSlash(winner)
+				ifConditional = append(ifConditional, winner) // routes with conditions are tried by name, before the one without
+			default:
+				m.excludeEncodedSlash(winner)
+				c.yield(m, winner)
+			}
+		}
+		if m.when() != "" {
+			for _, winner := range ifConditional {
+				c.yield(m, winner)
+			}
+		}
+		if len(m.when()) > resource.MaxWhen {
+			c.fail(m.route.start, "%s overlaps too many routes that take precedence in Kong; give it more specific paths or hosts", m.route.what)
+		}
+	}
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// findRivals returns, for each match, the earlier ones whose literal and hosts allow a common request.
+func findRivals(ordered []*match) [][]int {
+	const anyHost, someHost = "*", "" // the buckets of matches without exact hosts, and of all others
+	index := map[[2]string][]int{}
+	exact := func(m *match) bool { low, _ := hostClasses(m); return low == exactHost }
+	for i, m := range ordered {
+		buckets := []string{anyHost}
+		if exact(m) {
+			buckets = append([]string{someHost}, m.hosts...)
+		}
+		for _, host := range buckets {
+			index[[2]string{host, m.path.literal}] = append(index[[2]string{host, m.path.literal}], i)
+		}
+	}
+	rivals := make([][]int, len(ordered))
+	for i, m := range ordered {
+		buckets := []string{anyHost, someHost}
+		if exact(m) {
+			buckets = append([]string{anyHost}, m.hosts...)
+		}
+		for end := range len(m.path.literal) {
+			for _, host := range buckets {
+				for _, j := range index[[2]string{host, m.path.literal[:end+1]}] {
+					if other := ordered[j]; i != j && (other.rank != m.rank || j < i && samePattern(other, m) && slices.Equal(other.conditions, m.conditions)) {
+						rivals[max(i, j)] = append(rivals[max(i, j)], min(i, j))
+					}
+				}
+			}
+		}
+	}
+	return rivals
+}
+
+// overlap reports whether a request may match both. One literal is a prefix of the other.
+func overlap(a, b *match) bool {
+	if a.path.exact && len(b.path.literal) > len(a.path.literal) || b.path.exact && len(a.path.literal) > len(b.path.literal) {
+		return false
+	}
+	if a.methods != nil && b.methods != nil && !slices.ContainsFunc(a.methods, func(m string) bool { return slices.Contains(b.methods, m) }) {
+		return false
+	}
+	return a.hosts == nil || b.hosts == nil ||
+		slices.ContainsFunc(a.hosts, func(host string) bool { return coversHost(b.hosts, host) }) ||
+		slices.ContainsFunc(b.hosts, func(host string) bool { return coversHost(a.hosts, host) })
+}
+
+func coversHost(hosts []string, host string) bool {
+	return hosts == nil || slices.ContainsFunc(hosts, func(h string) bool {
+		return h == host || strings.HasPrefix(h, "*") && strings.HasSuffix(host, h[1:])
+	})
+}
+
+// The classes of hosts, in the gateway's order of precedence.
+const (
+	noHost = iota
+	wildcardHost
+	exactHost
+)
+
+// hostClasses returns the lowest and the highest class among the hosts of a match.
+func hostClasses(m *match) (low, high int) {
+	if m.hosts == nil {
+		return noHost, noHost
+	}
+	low = exactHost
+	for _, host := range m.hosts {
+		class := exactHost - btoi(strings.HasPrefix(host, "*"))
+		low, high = min(low, class), max(high, class)
+	}
+	return low, high
+}
+
+// sameHostClass reports whether hosts never decide between two matches.
+func sameHostClass(a, b *match) bool {
+	lowA, _ := hostClasses(a)
+	lowB, _ := hostClasses(b)
+	return lowA == exactHost && lowB == exactHost || slices.Equal(a.hosts, b.hosts)
+}
+
+func samePattern(a, b *match) bool {
+	return a.path.pattern == b.path.pattern || a.path.literal == b.path.literal && a.path.regexp != "" && b.path.regexp != "" &&
+		resource.ParsePattern(a.path.pattern).Equivalent(resource.ParsePattern(b.path.pattern))
+}
+
+// preferred reports whether the gateway is certain to try a before b.
+func preferred(a, b *match) bool {
+	low, _ := hostClasses(a)
+	if _, high := hostClasses(b); low > high {
+		return true
+	}
+	return sameHostClass(a, b) && (len(a.path.literal) > len(b.path.literal) ||
+		a.path.literal == b.path.literal && !a.path.plainWildcard() && b.path.plainWildcard())
+}
+
+// yield leaves to the winner all requests that both match.
+func (c *converter) yield(m, winner *match) {
+	var tests []string // what the winner requires beyond m
+	if !(winner.path.isPrefix() && strings.HasPrefix(m.path.literal, winner.path.literal)) && winner.path.test != m.path.test {
+		tests = append(tests, winner.path.test)
+	}
+	if winner.hosts != nil && (m.hosts == nil || slices.ContainsFunc(m.hosts, func(host string) bool { return !coversHost(winner.hosts, host) })) {
+		tests = append(tests, hostTest("{host}", winner.hosts))
+	}
+	for _, condition := range winner.conditions {
+		if !slices.Contains(m.conditions, condition) {
+			tests = append(tests, condition)
+		}
+	}
+	switch {
+	case winner.inexact != nil && tests == nil && winner.methods == nil:
+		m.shadowed = true
+		c.report(Omitted, m.route.start, "%s is left out for %s, because route %s may take its requests", m.route.what, m.path.pattern, winner.route.name)
+		return
+	case tests == nil && winner.methods == nil:
+		m.shadowed = true
+	case tests == nil && m.methods != nil:
+		m.methods = slices.DeleteFunc(slices.Clone(m.methods), func(method string) bool { return slices.Contains(winner.methods, method) })
+		m.shadowed = len(m.methods) == 0
+	default:
+		if winner.methods != nil {
+			tests = append(tests, "method("+quoteAll(winner.methods)+")")
+		}
+		m.exclude(and(tests...))
+	}
+	switch {
+	case m.chain == winner.chain:
+	case m.shadowed && m.rank.expression == demoted:
+		c.report(Omitted, m.route.start, "%s is left out for %s; route %s gets its requests", m.route.what, m.path.pattern, winner.route.name)
+	case m.shadowed && winner.rank == m.rank:
+		c.report(Differs, m.route.start, "%s is left out for %s, because route %s matches the same requests; Kong would use either", m.route.what, m.path.pattern, winner.route.name)
+	case m.shadowed:
+		c.report(Differs, m.route.start, "%s is left out for %s, because route %s takes all its requests in Kong", m.route.what, m.path.pattern, winner.route.name)
+	case m.guarded && !winner.guarded:
+		c.report(Differs, m.route.start, "route %s has no guard and takes requests from the guarded %s, as in Kong", winner.route.name, m.route.what)
+	}
+}
+
+func (m *match) exclude(condition string) {
+	if exclusion := not(condition); !slices.Contains(m.exclusions, exclusion) {
+		m.exclusions = append(m.exclusions, exclusion)
+	}
+}
+
+// excludeEncodedSlash keeps a match from taking the requests that the test of a guarded winner misses.
+func (m *match) excludeEncodedSlash(winner *match) {
+	if winner.guarded && winner.path.encodedSlash && winner.chain != m.chain && winner.path.test != m.path.test {
+		m.exclude(and(prefixRule(winner.path.literal).test, "{uri}.matches('(?i)^[^?]*%2f')"))
+	}
+}

@@ -1,0 +1,244 @@
+package kong
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// output is a route resource whose steps are not final.
+type output struct {
+	*resource.Route
+	steps []step
+}
+
+func (c *converter) convertRoutes() {
+	var matches []*match
+	for _, r := range c.routes {
+		r.ignore("request_buffering", "response_buffering", "regex_priority", "priority", "protocols")
+		switch {
+		case r.service != nil && !r.service.enabled:
+			c.report(Differs, r.service.line("enabled"), "%s and its routes are left out, because it is disabled", r.service.what)
+		case !servesHTTP(r.texts("protocols")) || r.service != nil && r.service.scheme == "":
+			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.what)
+		default:
+			matches = append(matches, c.matches(c.newChain(r))...)
+			r.finish()
+		}
+	}
+	if c.errs != nil {
+		return
+	}
+	c.prioritize(matches)
+	var outputs []*output
+	merged, named := map[string]*output{}, map[*route]bool{}
+	for _, m := range matches {
+		if m.shadowed {
+			continue
+		}
+		out, v, blocks := c.convertMatch(m)
+		key := fmt.Sprintf("%p %s %s", m.route, encode(out.Route), encode(out.steps))
+		if twin := merged[key]; twin != nil && len(twin.Paths) < min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1)) {
+			twin.Paths = append(twin.Paths, m.path.pattern)
+			continue
+		}
+		out.Name, out.Paths = m.route.name, []string{m.path.pattern}
+		if named[m.route] {
+			out.Name = c.name("route", m.route.name)
+		}
+		merged[key], named[m.route], outputs = out, true, append(outputs, out)
+		for _, f := range blocks {
+			f.Routes = append(f.Routes, out.Name)
+		}
+		if v != nil {
+			v.routes = append(v.routes, out)
+		}
+		c.add(m.route.start, out.Route)
+	}
+	for _, s := range c.services {
+		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
+			s.variant(s.path)
+		}
+		for _, v := range s.variants {
+			v.hoist()
+		}
+	}
+	for _, out := range outputs {
+		if len(out.steps) > 0 {
+			out.Use = encode(out.steps)
+		}
+	}
+}
+
+// convertMatch returns a route without name and paths, its service, and the reasons why it responds 501.
+func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*Finding) {
+	r := m.route
+	out = &output{Route: &resource.Route{Namespace: c.Namespace, Hosts: m.hosts, Methods: m.methods, When: m.when()}, steps: slices.Clone(m.steps)}
+	blocks = slices.Clone(m.blocks)
+	if m.inexact != nil {
+		blocks = append(blocks, m.inexact)
+	}
+	switch {
+	case r.service != nil && len(r.service.addresses()) > 0:
+		path, problem := out.forward(m)
+		if problem != nil {
+			blocks = append(blocks, problem)
+		}
+		v = r.service.variant(path)
+		out.Service, out.PreserveHost = v.Name, m.preserveHost
+	case !m.responds:
+		c.report(Differs, r.start, "%s has no upstream and responds 503, as in Kong", r.what)
+		out.steps = append(out.steps, directives("error 503"))
+	}
+	if len(out.steps) >= resource.MaxSteps || len(encode(out.steps)) > resource.MaxUseSize-1024 {
+		blocks, out.steps = append(blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.what)), nil
+	}
+	if blocks != nil {
+		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blocks))
+	}
+	return out, v, blocks
+}
+
+// blockingStep returns the first step of a route that must not serve requests. Removing it leaves the converted rest.
+func (c *converter) blockingStep(blocks []*Finding) step {
+	var lines []int
+	for _, f := range blocks {
+		lines = append(lines, f.Line)
+	}
+	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
+	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(lines[:min(len(lines), 10)]), "[]"), " ", ", ")
+	s := directives(fmt.Sprintf(`error "not converted from %s, line %s" 501`, notInNames.ReplaceAllString(filepath.Base(c.File), "-"), list))
+	s.local = true
+	return s
+}
+
+// forward sets how the route changes the path, and returns the path that the URLs of its service need.
+func (out *output) forward(m *match) (servicePath string, problem *Finding) {
+	r, rule, base := m.route, m.path, m.route.service.path
+	strips := m.strips && (rule.test != "" || m.concatenates)
+	if strips && rule.regexp == "" && rule.literal != "/" {
+		if prefix, ok := token(patternEscape.Replace(rule.literal)); ok {
+			s := directives("request_header X-Forwarded-Prefix " + prefix)
+			s.local = true
+			out.steps = slices.Insert(out.steps, 0, s)
+		}
+	}
+	switch {
+	case m.uri != nil:
+		if !out.replaceURI(rule, m.uri.text) {
+			return base, r.c.report(Blocked, m.uri.line, "plugin request-transformer: replace.uri can use only fixed text and the route's uri_captures, and no query")
+		}
+		return "", nil
+	case m.concatenates && base != "" && !strings.HasSuffix(base, "/"):
+		if !rule.isPrefix() {
+			return base, r.c.report(Blocked, r.line("path_handling"), "%s: path_handling v1 is converted only for prefixes", r.what)
+		}
+		if !strips {
+			base += rule.literal[1:]
+		}
+		out.Rewrite = patternEscape.Replace(base) + "{*}"
+		return "", nil
+	case !strips:
+		return base, nil
+	case rule.partial:
+		if !out.replacePath(rule.regexp+"/?", "/") {
+			return base, r.c.report(Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.what)
+		}
+	case rule.consumes:
+		out.Rewrite = "/"
+	default:
+		out.StripPath = true
+	}
+	// If nothing remains of the path, Kong keeps the request's trailing slash, and the gateway that of the URL.
+	switch trimmed := strings.TrimSuffix(base, "/"); {
+	case base == "" || m.concatenates:
+		return base, nil
+	case strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") && !rule.partial && !rule.consumes:
+		return trimmed + "/", nil
+	default:
+		return trimmed, nil
+	}
+}
+
+// replacePath adds a last step that replaces what a regular expression matches.
+func (out *output) replacePath(expr, replacement string) bool {
+	find, ok := token(expr)
+	replace, alsoOK := token(replacement)
+	if ok && alsoOK {
+		s := directives("uri path_regexp " + find + " " + replace)
+		s.local = true
+		out.steps = append(out.steps, s)
+	}
+	return ok && alsoOK
+}
+
+var uriCapture = regexp.MustCompile(`\$\(\s*uri_captures(?:\.(\w+)|\[\s*["']?(\w+)["']?\s*\])\s*\)`)
+
+// replaceURI converts the template of request-transformer's replace.uri, which is the whole upstream path.
+func (out *output) replaceURI(rule pathRule, template string) bool {
+	fixed := uriCapture.ReplaceAllString(template, "x")
+	if _, err := resource.ParseRewrite(fixed); err != nil || strings.ContainsAny(fixed, "${") {
+		return false
+	}
+	ok := true
+	substitute := func(replacement func(group, following string) string) string {
+		var b strings.Builder
+		done := 0
+		for _, at := range uriCapture.FindAllStringIndex(template, -1) {
+			m := uriCapture.FindStringSubmatch(template[at[0]:at[1]])
+			b.WriteString(template[done:at[0]] + replacement(m[1]+m[2], template[at[1]:]))
+			done = at[1]
+		}
+		return b.String() + template[done:]
+	}
+	if !rule.partial || fixed == template {
+		rewrite := substitute(func(group, _ string) string {
+			ok = ok && rule.params[group] != ""
+			return "{" + rule.params[group] + "}"
+		})
+		if ok {
+			out.Rewrite = rewrite
+		}
+		return ok
+	}
+	re := regexp.MustCompile(rule.regexp)
+	replacement := substitute(func(group, following string) string {
+		n, err := strconv.Atoi(group)
+		if err != nil {
+			n = re.SubexpIndex(group)
+		}
+		ok = ok && n >= 0 && n <= re.NumSubexp() && !wordStart.MatchString(following) // ${1}x would need braces
+		return "$" + strconv.Itoa(n)
+	})
+	return ok && out.replacePath(rule.regexp+"(?s:.*)", replacement)
+}
+
+var wordStart = regexp.MustCompile(`^\w`)
+
+// hoist moves the steps that end all routes of a service to the service, where they run at the same point.
+func (v *variant) hoist() {
+	var shared []step
+	for len(v.routes) > 0 && len(v.routes[0].steps) > 0 {
+		last := v.routes[0].steps[len(v.routes[0].steps)-1]
+		encoded := encode(last)
+		if slices.ContainsFunc(v.routes, func(out *output) bool {
+			n := len(out.steps)
+			return n == 0 || out.steps[n-1].local || !bytes.Equal(encode(out.steps[n-1]), encoded)
+		}) {
+			break
+		}
+		shared = slices.Insert(shared, 0, last)
+		for _, out := range v.routes {
+			out.steps = out.steps[:len(out.steps)-1]
+		}
+	}
+	if shared != nil {
+		v.Use = encode(shared)
+	}
+}

@@ -1,0 +1,150 @@
+package kong
+
+import (
+	"cmp"
+	"math"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+type service struct {
+	*object
+	name    string
+	enabled bool
+	scheme  string // empty if it is not based on HTTP
+	host    string
+	port    int
+	path    string // empty for the root
+
+	settings resource.Service
+	// variants has a resource for each URL path that routes need. Most services have one.
+	variants []*variant
+}
+
+type variant struct {
+	*resource.Service
+	path   string
+	routes []*output
+}
+
+var schemes = map[string]string{
+	"http": "http", "https": "https", "ws": "http", "wss": "https", "grpc": "h2c", "grpcs": "https",
+	"tcp": "", "tls": "", "tls_passthrough": "", "udp": "",
+}
+
+func (c *converter) loadService(o *object) {
+	o.merge(c.defaults.node("service"))
+	s := &service{object: o}
+	s.name = c.rename("service", o.text("name"), o.start)
+	o.what = "service " + s.name
+	s.enabled = o.flag("enabled", true)
+	s.readAddress()
+	s.readSettings()
+	c.register("service", s, o, "name")
+	c.services = append(c.services, s)
+	for _, r := range o.children("routes", "route") {
+		c.loadRoute(r, s)
+	}
+}
+
+// readAddress reads url, which overrides protocol, host, port and path.
+func (s *service) readAddress() {
+	protocol := cmp.Or(s.text("protocol"), "http")
+	s.host, s.port, s.path = s.text("host"), s.integer("port", 80), s.text("path")
+	if s.has("url") {
+		errs := len(s.c.errs)
+		u, err := url.Parse(s.text("url"))
+		if err != nil || u.Hostname() == "" {
+			if len(s.c.errs) == errs {
+				s.invalid("url", "must be an absolute URL such as http://orders:8080")
+			}
+			return
+		}
+		if u.User != nil || u.RawQuery != "" {
+			s.c.report(Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.what)
+		}
+		protocol, s.host, s.path = u.Scheme, u.Hostname(), u.EscapedPath()
+		if s.port, err = strconv.Atoi(u.Port()); err != nil {
+			s.port = defaultPort(schemes[protocol])
+		}
+	}
+	var known bool
+	if s.scheme, known = schemes[protocol]; !known {
+		s.invalid("protocol", "must be http, https, grpc, grpcs, ws or wss")
+	}
+	if s.host == "" {
+		s.invalid("url", "or host is required")
+	}
+	if s.path != "" && (s.path[0] != '/' || strings.ContainsAny(s.path, "?#")) {
+		s.invalid("path", "must begin with a slash and have no query")
+	}
+	if s.path == "/" {
+		s.path = ""
+	}
+	s.settings.HTTP2Only = protocol == "grpcs"
+}
+
+func defaultPort(scheme string) int {
+	if scheme == "https" {
+		return 443
+	}
+	return 80
+}
+
+func (s *service) readSettings() {
+	const defaultTimeout = 60000
+	milliseconds := func(n int) resource.Duration {
+		return resource.Duration(time.Duration(min(n, math.MaxInt32)) * time.Millisecond)
+	}
+	s.settings.Retries = min(s.integer("retries", 3), resource.MaxRetries)
+	s.settings.RequestTimeout = milliseconds(s.integer("read_timeout", defaultTimeout))
+	if n := s.integer("connect_timeout", defaultTimeout); n != defaultTimeout {
+		s.settings.ConnectTimeout = milliseconds(n)
+	}
+	s.settings.TLSSkipVerify = !s.flag("tls_verify", true) && s.scheme == "https"
+	s.ignore("write_timeout", "tls_verify_depth") // requestTimeout also limits a stalled upload
+	for _, name := range []string{"ca_certificates", "tls_sans"} {
+		if s.has(name) {
+			s.c.report(Omitted, s.line(name), "%s: %s; the upstream is verified with the system's CAs until proxy.transport.tls is set", s.what, name)
+		}
+	}
+	if cert, ok := referBy[*object](s.object, "client_certificate", "certificate"); ok {
+		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
+		s.settings.ClientCertificate = s.c.secret(cert.start, s.name+"-client", pair, "")
+	}
+}
+
+// addresses returns the hosts and ports of the upstreams.
+func (s *service) addresses() []string {
+	if u := s.c.upstreams[s.host]; u != nil {
+		return u.addresses
+	}
+	return []string{net.JoinHostPort(s.host, strconv.Itoa(s.port))}
+}
+
+// variant returns the resource whose URLs have a path.
+func (s *service) variant(path string) *variant {
+	if i := slices.IndexFunc(s.variants, func(v *variant) bool { return v.path == path }); i >= 0 {
+		return s.variants[i]
+	}
+	v := &variant{Service: new(s.settings), path: path}
+	v.Name, v.Namespace = s.name, s.c.Namespace
+	if len(s.variants) > 0 {
+		v.Name = s.c.name("service", s.name)
+	}
+	for _, address := range s.addresses() {
+		v.URLs = append(v.URLs, s.scheme+"://"+strings.TrimSuffix(address, ":"+strconv.Itoa(defaultPort(s.scheme)))+path)
+	}
+	if u := s.c.upstreams[s.host]; u != nil {
+		v.Proxy = u.proxy()
+	}
+	s.variants = append(s.variants, v)
+	s.c.add(s.start, v.Service)
+	return v
+}

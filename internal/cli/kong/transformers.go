@@ -1,0 +1,161 @@
+package kong
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// edit is one entry of a transformer, such as add.headers[0].
+type edit struct {
+	action string // remove, rename, replace, add or append
+	target string // headers or querystring
+	name   string
+	value  template
+}
+
+var (
+	// actions are in the order in which Kong applies them.
+	actions       = []string{"remove", "rename", "replace", "add", "append"}
+	sensitiveName = regexp.MustCompile(`(?i)auth|key|token|secret|passw|cookie|signature|credential`)
+)
+
+// secret reports whether the value must not appear in a resource that any reader can see.
+func (e edit) secret() bool {
+	return e.action != "remove" && e.action != "rename" && (e.value.external || sensitiveName.MatchString(e.name))
+}
+
+// readEdits reads the entries for some targets, and reports those for others, such as the body.
+func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
+	for _, action := range actions {
+		section := p.config.child(action)
+		for _, target := range targets {
+			for _, node := range section.scalars(target) {
+				e := edit{action: action, target: target, value: template{p.c.require(node), node.Line}}
+				name, value, _ := strings.Cut(e.value.text, ":")
+				e.name, e.value.text = strings.TrimSpace(name), strings.TrimLeft(value, ":")
+				if target == "headers" || action == "rename" {
+					e.value.text = strings.TrimSpace(e.value.text)
+				}
+				switch {
+				case target == "headers" && (!headerName.MatchString(e.name) || action == "rename" && !headerName.MatchString(e.value.text)):
+					v.blocks = append(v.blocks, p.c.report(Blocked, node.Line, "%s: a header name has unsupported characters", section.what))
+				case action == "remove" || e.value.text != "":
+					edits = append(edits, e)
+				case action != "add" && action != "append" || target != "headers": // Kong adds no header without a value
+					v.blocks = append(v.blocks, p.c.report(Blocked, node.Line, "%s: an entry has no value", section.what))
+				}
+			}
+		}
+		if action == "replace" && slices.Contains(targets, "querystring") {
+			readURI(p, v, section)
+		}
+		section.ignore("json_types")
+		for _, name := range section.unread() {
+			// Removing or overwriting a field can keep a client from setting or reading it.
+			p.unsupported(v, action != "add" && action != "append", section, name)
+		}
+	}
+	return edits
+}
+
+func readURI(p *plugin, v *conversion, section *object) {
+	node := section.scalar("uri")
+	if node == nil {
+		return
+	}
+	if unset := p.c.expand(node).unset; unset != strings.ToUpper(unset) { // a common misspelling of a capture
+		v.blocks = append(v.blocks, p.c.report(Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)", section.what, unset))
+	} else if uri := p.c.require(node); uri.text != "" {
+		v.uri = &template{uri, node.Line}
+	}
+}
+
+// convertRequestTransformer uses directives for headers with fixed values, and a module for anything else.
+func convertRequestTransformer(p *plugin, v *conversion) {
+	if method := p.config.text("http_method"); method != "" {
+		if method = strings.ToUpper(method); !methodName.MatchString(method) {
+			p.config.invalid("http_method", "must be a method such as POST")
+		}
+		v.steps = append(v.steps, directives("method "+method))
+	}
+	edits := slices.DeleteFunc(readEdits(p, v, "headers", "querystring"), func(e edit) bool {
+		v.changesIdentity = v.changesIdentity || strings.EqualFold(e.name, identityHeader) || strings.EqualFold(e.value.text, identityHeader)
+		if e.target != "headers" || !strings.EqualFold(e.name, "Host") {
+			return false
+		}
+		if host, ok := token(e.value.text); e.action == "replace" && ok && !strings.Contains(host, "$(") {
+			v.steps, v.preserveHost = append(v.steps, directives("request_header Host "+host)), true
+		} else if e.action == "replace" || e.action == "append" {
+			v.blocks = append(v.blocks, p.c.report(Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.what))
+		}
+		return true
+	})
+	if slices.ContainsFunc(edits, func(e edit) bool {
+		_, ok := token(e.value.text)
+		return !ok || e.target != "headers" || e.action == "rename" || e.secret() || strings.Contains(e.value.text, "$(")
+	}) {
+		p.c.transformerModule(p, v, edits)
+		return
+	}
+	var lines []string
+	flush := func() {
+		if lines != nil {
+			v.steps, lines = append(v.steps, directives(lines...)), nil
+		}
+	}
+	for i, e := range edits {
+		value, _ := token(e.value.text)
+		present := "header({" + quote(e.name) + ": '*'})"
+		other := func(action string, sameValue bool) func(edit) bool {
+			return func(o edit) bool {
+				return o.action == action && strings.EqualFold(o.name, e.name) && (!sameValue || o.value.text == e.value.text)
+			}
+		}
+		firstAdd := slices.IndexFunc(edits, other("add", false))
+		switch {
+		case e.action == "remove":
+			lines = append(lines, "request_header -"+e.name)
+		case e.action == "append":
+			lines = append(lines, "request_header +"+e.name+" "+value)
+		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, other("remove", false)),
+			e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text: // together, they set the header
+			lines = append(lines, "request_header "+e.name+" "+value)
+		case e.action == "add" && slices.ContainsFunc(edits, other("replace", true)) && i == firstAdd:
+		case e.action == "add":
+			flush()
+			v.steps = append(v.steps, directives("request_header "+e.name+" "+value).only(not(present)))
+		default:
+			flush()
+			v.steps = append(v.steps, directives("request_header "+e.name+" "+value).only(present))
+		}
+	}
+	flush()
+}
+
+func convertResponseTransformer(p *plugin, v *conversion) {
+	var lines []string
+	for _, e := range readEdits(p, v, "headers") {
+		value, ok := token(e.value.text)
+		switch {
+		case e.action == "remove":
+			lines = append(lines, "header -"+e.name)
+		case e.action == "rename" || !ok:
+			p.c.report(Omitted, e.value.line, "%s: this entry for the header %s has no equivalent", p.what, e.name)
+			if e.action == "rename" || e.action == "replace" { // the upstream's value stays hidden
+				lines = append(lines, "header -"+e.name)
+			}
+		case e.action == "replace":
+			value, _ = token(strings.ReplaceAll(e.value.text, "$", "$$"))
+			lines = append(lines, "header >"+e.name+" ^.*$ "+value)
+		case e.action == "add":
+			lines = append(lines, "header ?"+e.name+" "+value)
+		default:
+			lines = append(lines, "header {\n  +"+e.name+" "+value+"\n  defer\n}")
+		}
+	}
+	if lines != nil {
+		slices.Reverse(lines) // deferred directives run from last to first
+		v.steps = []step{directives(lines...)}
+	}
+}

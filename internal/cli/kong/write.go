@@ -1,0 +1,169 @@
+package kong
+
+import (
+	"bytes"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// ResourceFile is the name of the file that refers to all other [Result.Files].
+const ResourceFile = "resources.yaml"
+
+// File is a file of a written result.
+type File struct {
+	// Name is relative and has slashes.
+	Name    string
+	Content []byte
+	// Secret marks a file that only its owner may read.
+	Secret bool
+}
+
+// Files returns the result as a resource file, which comes last, and the files that it refers to. Keys are hashes and
+// secrets are separate files, unless they came from a variable: then they refer to it.
+func (r *Result) Files() (files []File, err error) {
+	var plain bytes.Buffer
+	writer := manifest.Writer{File: func(name string, content []byte) error {
+		files = append(files, File{Name: name, Content: content})
+		return nil
+	}}
+	if err := writer.Write(&plain, r.Objects); err != nil {
+		return nil, err
+	}
+	var document yaml.Node
+	if err := yaml.Unmarshal(plain.Bytes(), &document); err != nil {
+		return nil, err
+	}
+	root, layout := document.Content[0], &layout{seen: map[string]*yaml.Node{}, anchors: map[string]int{}}
+	reasons := map[string][]string{}
+	for _, f := range r.Findings {
+		for _, name := range f.Routes {
+			reasons[name] = append(reasons[name], "Line "+strconv.Itoa(f.Line)+": "+strings.Join(strings.Fields(f.Problem), " ")+".")
+		}
+	}
+	for i := 0; i < len(root.Content); i += 2 {
+		root.Content[i].HeadComment = ""
+		objs := slices.DeleteFunc(slices.Clone(r.Objects), func(obj resource.Object) bool {
+			return resource.MustKind(obj.Key().Kind).Plural != root.Content[i].Value
+		})
+		for j, item := range root.Content[i+1].Content {
+			files = append(files, r.referToValue(objs[j], item)...)
+			if key := objs[j].Key(); key.Kind == "route" && reasons[key.Name] != nil {
+				item.HeadComment = strings.Join(reasons[key.Name], "\n") + "\nThe first step responds 501. Replace it with an equivalent, or remove it."
+			}
+			layout.resource(item)
+		}
+	}
+	if slices.ContainsFunc(files, func(f File) bool { return f.Secret }) {
+		files = append(files, File{Name: "secrets/.gitignore", Content: []byte("*\n")})
+	}
+	root.HeadComment = ""
+	text, err := manifest.EncodeYAML(root)
+	return append(files, File{Name: ResourceFile, Content: text}), err
+}
+
+// referToValue makes a secret or key refer to its variable, or a secret to the file that it returns.
+func (r *Result) referToValue(obj resource.Object, item *yaml.Node) (files []File) {
+	variable := r.sources[obj.Key()]
+	for i := 0; i < len(item.Content); i += 2 {
+		key, value := item.Content[i], item.Content[i+1]
+		secret, isSecret := obj.(*resource.Secret)
+		switch {
+		case key.Value == "hash" && variable != "":
+			key.Value, value.Value = "value", "{env."+variable+"}"
+		case key.Value == "data" && isSecret && variable != "":
+			value.Value = "{env." + variable + "}"
+		case key.Value == "data" && isSecret:
+			name := path.Join("secrets", secret.Name+".txt")
+			files, value.Value = append(files, File{Name: name, Content: []byte(secret.Data + "\n"), Secret: true}), "{file."+name+"}"
+		default:
+			continue
+		}
+		value.Style = yaml.DoubleQuotedStyle
+	}
+	return files
+}
+
+// layout makes a resource file compact. Long options that repeat become YAML aliases, so that they are edited in one place.
+type layout struct {
+	seen    map[string]*yaml.Node // options of steps, by policy and content
+	anchors map[string]int        // how many anchors each policy has
+}
+
+const shortLine = 90
+
+func (l *layout) resource(item *yaml.Node) {
+	var kept []*yaml.Node
+	for i := 0; i < len(item.Content); i += 2 {
+		key, value := item.Content[i], item.Content[i+1]
+		switch d, err := time.ParseDuration(value.Value); {
+		case key.Value == "namespace" && value.Value == resource.DefaultNamespace,
+			key.Value == "methods" && len(value.Content) == 1 && value.Content[0].Value == "*":
+			continue
+		case strings.HasSuffix(key.Value, "Timeout") && err == nil:
+			value.Value = seconds(d.Seconds())
+		case key.Value == "use":
+			for _, s := range value.Content {
+				l.step(s)
+			}
+		default:
+			inline(value)
+		}
+		kept = append(kept, key, value)
+	}
+	item.Content = kept
+}
+
+func (l *layout) step(s *yaml.Node) {
+	policy, options := s.Content[0].Value, s.Content[1]
+	if inline(options); policy == "caddy" && strings.Contains(options.Value, "\n") {
+		options.Style = yaml.LiteralStyle
+	}
+	text := content(options)
+	switch {
+	case options.Value == clearIdentity:
+		policy = "drop-identity-headers"
+	case len(text) < shortLine*2/3 || !slices.Contains([]string{"cors", "jwt", "auth"}, policy):
+		return
+	}
+	first := l.seen[policy+" "+text]
+	if first == nil {
+		l.seen[policy+" "+text] = options
+		return
+	}
+	if first.Anchor == "" {
+		l.anchors[policy]++
+		first.Anchor = strings.TrimSuffix(policy+"-"+strconv.Itoa(l.anchors[policy]), "-1")
+	}
+	s.Content[1] = &yaml.Node{Kind: yaml.AliasNode, Alias: first, Value: first.Anchor}
+}
+
+// content approximates a value in flow style. Different values have different results.
+func content(node *yaml.Node) string {
+	if node.Kind == yaml.ScalarNode {
+		return strconv.Quote(node.Value)
+	}
+	parts := make([]string, len(node.Content))
+	for i, child := range node.Content {
+		parts[i] = content(child)
+	}
+	return "[" + strings.Join(parts, "") + "]"
+}
+
+// inline puts short lists and mappings on one line.
+func inline(node *yaml.Node) {
+	if text := content(node); node.Kind != yaml.ScalarNode && len(text) <= shortLine && !strings.Contains(text, `\n`) {
+		node.Style = yaml.FlowStyle
+		return
+	}
+	for _, child := range node.Content {
+		inline(child)
+	}
+}
