@@ -55,7 +55,7 @@ func (s *session) importCommand() *cobra.Command {
 	im := &importer{session: s}
 	cmd := &cobra.Command{
 		Use: "import [<openapi file>]", Short: "Import from an original DGate or an OpenAPI document", GroupID: groupFiles,
-		Long: importHelp,
+		Long: importHelp + kongHelp,
 		Example: "  " + s.program.Name + " import openapi.yaml\n" +
 			"  " + s.program.Name + " import --from http://10.0.0.1:9080 --dry-run\n" +
 			"  " + s.program.Name + " import --from http://10.0.0.1:9080 --from-auth admin --dir ./dgate",
@@ -79,7 +79,7 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	case len(args) > 0 && im.from != "":
 		return errors.New("input error: import takes a file or --from, not both")
 	case len(args) > 0:
-		return im.openAPI(cmd, args[0])
+		return im.file(cmd, args[0])
 	case im.from == "":
 		return errors.New("input error: no server to import from; specify it with --from <url>")
 	case im.session.flags.namespace == everywhere:

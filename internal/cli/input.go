@@ -201,6 +201,9 @@ func (s *session) readField(in *input, field *resource.Field, name string) ([]by
 
 // readFile reads the text of a file that is to become a value; "-" is the standard input.
 func (s *session) readFile(name string, limit int64) ([]byte, error) {
+	if content, ok := s.readAhead[name]; ok {
+		return content, nil
+	}
 	from := s.stdin
 	if name != "-" {
 		f, err := os.Open(name)

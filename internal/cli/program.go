@@ -90,6 +90,8 @@ type session struct {
 	stderr  io.Writer
 	flags   flags
 	warned  map[string]bool // the warnings printed so far
+
+	readAhead map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
 }
 
 // exitError ends the program with a code of its own. Without a text it is no error to tell about.
