@@ -58,9 +58,10 @@ type importer struct {
 func (s *session) importCommand() *cobra.Command {
 	im := &importer{session: s}
 	cmd := &cobra.Command{
-		Use: "import [<openapi file>]", Short: "Import from an original DGate or an OpenAPI document", GroupID: groupFiles,
+		Use: "import [<file>]", Short: "Import an OpenAPI document, a Kong file or an original DGate", GroupID: groupFiles,
 		Long: importHelp + kongHelp,
 		Example: "  " + s.program.Name + " import openapi.yaml\n" +
+			"  " + s.program.Name + " import kong.yml --dir ./dgate\n" +
 			"  " + s.program.Name + " import --from http://10.0.0.1:9080 --dry-run\n" +
 			"  " + s.program.Name + " import --from http://10.0.0.1:9080 --from-auth admin --dir ./dgate",
 		Args: cobra.MaximumNArgs(1),
