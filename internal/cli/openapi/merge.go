@@ -109,7 +109,11 @@ func (f *Found) withAuthentication(place string, use, imported json.RawMessage) 
 	if fresh == nil {
 		return use
 	}
-	if indexOf(steps, "key-auth", "jwt", "auth", "oidc") < 0 {
+	guards := []string{"key-auth", "jwt", "auth", "oidc"}
+	if fresh[0]["caddy"] != nil { // the step that responds 501, which the user may have replaced with one of these
+		guards = append(guards, "caddy", "module")
+	}
+	if indexOf(steps, guards...) < 0 {
 		at := 0
 		for at < len(steps) && (steps[at]["cors"] != nil || steps[at]["ip"] != nil) { // those come first
 			at++

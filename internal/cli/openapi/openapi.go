@@ -39,7 +39,7 @@ type Found struct {
 	Routes []*resource.Route
 	// Warnings say what is not checked or not imported.
 	Warnings []Warning
-	// Incomplete is true if an operation has no route.
+	// Incomplete is true if an operation has no route, or one that responds 501.
 	Incomplete bool
 }
 
@@ -209,10 +209,7 @@ func (r *reader) route(place, template, method, name string, op *openapi3.Operat
 		r.skip(place, "cannot be a route: "+err.Error())
 		return
 	}
-	steps, credentials, ok := r.authentication(place, op)
-	if !ok {
-		return
-	}
+	steps, credentials := r.authentication(place, op)
 	if options := r.validate(place, op, checked, credentials); options != nil {
 		steps = append(steps, object{"validate": options})
 	}

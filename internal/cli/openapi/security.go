@@ -10,8 +10,9 @@ import (
 )
 
 // authentication returns the steps for the security requirements of an operation, and the fields that they take out of
-// requests. It fails closed: a requirement that no policy can express admits nobody, and ok is false if none is left.
-func (r *reader) authentication(place string, op *openapi3.Operation) (steps []object, credentials map[string]bool, ok bool) {
+// requests. It fails closed: a requirement that no policy can express admits nobody. If none is left, the route
+// responds 501: without it, a wider route could take the requests.
+func (r *reader) authentication(place string, op *openapi3.Operation) (steps []object, credentials map[string]bool) {
 	requirements := *cmp.Or(op.Security, &r.doc.Security)
 	var alternatives [][]object
 	optional := len(requirements) == 0
@@ -48,8 +49,8 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 	case alternatives != nil:
 		steps, used = alternatives[0], alternatives[0]
 	default:
-		r.skip(place, "is not imported: no policy can enforce its security requirements")
-		return nil, nil, false
+		r.skip(place, "responds 501: no policy can enforce its security requirements; replace the first step of its route")
+		steps = []object{{"caddy": `error "the security scheme was not imported" 501`}}
 	}
 	credentials = map[string]bool{}
 	for _, step := range used {
@@ -60,7 +61,7 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 			}
 		}
 	}
-	return steps, credentials, true
+	return steps, credentials
 }
 
 // method returns the step for a security scheme, or nil.

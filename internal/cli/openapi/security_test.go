@@ -25,7 +25,7 @@ func TestSecurity(t *testing.T) {
 	} {
 		checkUse(t, tt.operation, readWith(t, options, head+tt.operation+"}}}"), tt.use, tt.warning)
 	}
-	if found := readWith(t, options, head+"{security: [{basic: [], key: []}]}}}}"); len(found.Routes) > 0 || !found.Incomplete {
+	if found := readWith(t, options, head+"{security: [{basic: [], key: []}]}}}}"); !strings.HasSuffix(string(found.Routes[0].Use), ` 501"}]`) || !found.Incomplete {
 		t.Errorf("a requirement that cannot be enforced: %+v", found)
 	}
 	checkUse(t, "one pattern", readWith(t, options, head+`{security: []}}, "/a#2": {get: {}}}}`), "["+key+"]", "their route enforces both")
