@@ -43,7 +43,7 @@ func TestSecretEditAfterRestore(t *testing.T) {
 	}
 	record := func() string {
 		rec, _, err := db.Get(resource.Key{Kind: state.Listed, Namespace: "resource", Name: "secret/default/s"})
-		return fmt.Sprint(rec.Data, err)
+		return fmt.Sprint(string(rec.Data), err)
 	}
 	first := load("one")
 	before := record()

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// secretHelper throws for a missing secret, which would otherwise equal a missing header.
-const secretHelper = `import { getSecret } from "dgate/secret";
+// readerSource throws for a missing secret, which would otherwise equal a missing header.
+const readerSource = `import { getSecret } from "dgate/secret";
 
 function secret(name: string): string {
   const value = getSecret(name);
@@ -66,7 +66,7 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 	body := strings.Join(slices.Concat(values, statements), "\n  ")
 	source := "// Converted from Kong's request-transformer.\n"
 	if strings.Contains(body, "secret(") {
-		source += secretHelper
+		source += readerSource
 	}
 	parts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool { return !strings.Contains(body, part+".") })
 	source += "\nexport const requestModifier: DGate.RequestModifier = (ctx) => {\n  const { " + strings.Join(parts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"

@@ -32,9 +32,9 @@ type source struct {
 
 // The fields of objects that the library reads, each with a value of its type, and those that do not matter for requests.
 var (
-	parameterFields = object{"name": "", "in": "", "required": false, "style": "", "explode": false, "allowEmptyValue": false}
-	encodingFields  = object{"contentType": "", "style": "", "explode": false}
-	schemeFields    = object{"type": "", "name": "", "in": "", "scheme": "", "bearerFormat": "", "openIdConnectUrl": ""}
+	parameterFields = map[string]any{"name": "", "in": "", "required": false, "style": "", "explode": false, "allowEmptyValue": false}
+	encodingFields  = map[string]any{"contentType": "", "style": "", "explode": false}
+	schemeFields    = map[string]any{"type": "", "name": "", "in": "", "scheme": "", "bearerFormat": "", "openIdConnectUrl": ""}
 
 	otherOperationFields = []string{
 		"operationId", "parameters", "requestBody", "security", "servers", "tags", "summary", "description", "externalDocs",
