@@ -86,11 +86,11 @@ func (e *export) run(ctx context.Context, s *session, client *adminclient.Client
 	}
 }
 
-// read calls write with each resource, in dependency order. The kinds are listed one after the other, so a resource
+// read calls write with each resource. The kinds are listed one after the other, so a resource
 // can refer to one that was created after its kind was listed: that is [errInconsistent].
 func (e *export) read(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
 	var collections []resource.Key
-	written := map[resource.Key]bool{}
+	written, awaited := map[resource.Key]bool{}, map[resource.Key]resource.Key{} // awaited: by target, who refers to it
 	for _, kind := range resource.All {
 		take := func(data json.RawMessage) error {
 			obj, err := decodeValid(kind, data)
@@ -99,7 +99,7 @@ func (e *export) read(ctx context.Context, client *adminclient.Client, write fun
 			}
 			for _, ref := range obj.References() {
 				if !written[ref.Target] {
-					return fmt.Errorf("%s refers to %s, which is newer: %w", obj.Key(), ref.Target, errInconsistent)
+					awaited[ref.Target] = obj.Key() // the steps of a namespace or service may name a later resource
 				}
 			}
 			if kind.Stage != resource.StageLast { // nothing refers to those
@@ -138,6 +138,11 @@ func (e *export) read(ctx context.Context, client *adminclient.Client, write fun
 		}
 		if err != nil {
 			return err
+		}
+	}
+	for target, from := range awaited {
+		if !written[target] {
+			return fmt.Errorf("%s refers to %s, which is newer: %w", from, target, errInconsistent)
 		}
 	}
 	return nil

@@ -185,3 +185,15 @@ func TestEnvFile(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Steps may name resources that an export lists later.
+func TestExportWithForwardReferences(t *testing.T) {
+	sh := newShell(t, map[string]string{"all.yaml": `namespaces: [{name: default, use: [module: m]}]
+services: [{name: a, urls: [http://a], use: [module: m]}]
+modules: [{name: m, payload: ZXhwb3J0IHt9}]`})
+	for _, line := range []string{"apply -f FILES/all.yaml", "export"} {
+		if got := sh.run(t, line); got.Code != 0 {
+			t.Errorf("%s: %+v", line, got)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -112,7 +113,7 @@ func (im *importer) storeKong(cmd *cobra.Command, text []byte, options kong.Opti
 		return nil, err
 	}
 	defer client.Close()
-	existing, err := readKongTarget(cmd.Context(), client, &options)
+	existing, routes, err := readKongTarget(cmd.Context(), client, &options)
 	if err != nil {
 		return nil, err
 	}
@@ -120,6 +121,7 @@ func (im *importer) storeKong(cmd *cobra.Command, text []byte, options kong.Opti
 	if err != nil {
 		return nil, err
 	}
+	im.warnOfLeftovers(routes, result.Objects)
 	objs := result.Objects
 	if existing == nil {
 		objs = slices.Insert(objs, 0, resource.Object(newNamespace(options.Namespace)))
@@ -154,34 +156,58 @@ func (im *importer) storeKong(cmd *cobra.Command, text []byte, options kong.Opti
 	return result, im.report()
 }
 
+// numberedName matches the name of a further route for one Kong route.
+var numberedName = regexp.MustCompile(`^(.+)-\d+$`)
+
+// warnOfLeftovers names the stored routes that an earlier import has split off a Kong route which now needs fewer.
+// They lack the plugins that it has got since.
+func (im *importer) warnOfLeftovers(stored []string, imported []resource.Object) {
+	names := map[string]bool{}
+	for _, obj := range imported {
+		if key := obj.Key(); key.Kind == "route" {
+			names[key.Name] = true
+		}
+	}
+	for _, name := range stored {
+		if parts := numberedName.FindStringSubmatch(name); parts != nil && names[parts[1]] && !names[name] {
+			im.session.warn([]string{fmt.Sprintf("route %s seems to be left from an earlier import of the route %s, and still serves with its old steps: delete it", name, parts[1])})
+		}
+	}
+}
+
 func (im *importer) suggestNamespace(name string) {
 	fmt.Fprintf(im.session.stderr, "note: for JSON error responses like Kong's, run: %s namespace set %s errors=json\n", im.session.program.Name, name)
 }
 
-// readKongTarget returns the namespace of an import, or nil if it does not exist, and collects its password hashes.
-func readKongTarget(ctx context.Context, client *adminclient.Client, options *kong.Options) (*resource.Namespace, error) {
+// readKongTarget returns the namespace of an import, or nil if it does not exist, and the names of its routes. It
+// collects its password hashes.
+func readKongTarget(ctx context.Context, client *adminclient.Client, options *kong.Options) (_ *resource.Namespace, routes []string, _ error) {
 	namespace := &resource.Namespace{Name: options.Namespace}
 	data, err := client.Get(ctx, namespace.Key())
 	if resource.CodeOf(err) == resource.NotFound {
-		return nil, nil
+		return nil, nil, nil
 	}
 	if err := cmp.Or(err, json.Unmarshal(data, namespace)); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, kind := range []string{"service", "route"} {
 		err := eachOf(ctx, client, resource.MustKind(kind), namespace.Name, func(data json.RawMessage) error {
 			var holder struct {
-				Use json.RawMessage `json:"use"`
+				Name string          `json:"name"`
+				Use  json.RawMessage `json:"use"`
 			}
 			err := json.Unmarshal(data, &holder)
+			if kind == "route" {
+				routes = append(routes, holder.Name)
+			}
 			options.AddPasswordHashes(&resource.Route{Use: holder.Use})
 			return err
 		})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	return namespace, nil
+	return namespace, routes, nil
 }
 
 // writeKong writes resource files, unless the directory has some that may have been edited.

@@ -78,3 +78,16 @@ func TestImportOpenAPIFromStandardInput(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestImportKongLeftovers(t *testing.T) {
+	const head = "_format_version: '3.0'\nservices: [{name: s, url: 'http://a', routes: [{name: r, paths: "
+	sh := newShell(t, map[string]string{"two.yml": head + "[/a, /b]}]}]", "one.yml": head + "[/a]}]}]", "host.yml": head + "[/a], hosts: [a b]}]}]"})
+	for _, tt := range []struct {
+		file, want string
+		warns      bool
+	}{{"two", "seems to be left", false}, {"two", "seems to be left", false}, {"one", "route r-2 seems to be left", true}, {"host", "host.yml:2: ", true}} {
+		if got := sh.run(t, "import FILES/"+tt.file+".yml"); strings.Contains(got.Stderr, tt.want) != tt.warns {
+			t.Errorf("%s: %+v", tt.file, got)
+		}
+	}
+}

@@ -29,6 +29,7 @@ var ErrUnset = errors.New("a placeholder is not set")
 type Condition struct {
 	program      cel.Program
 	placeholders []string
+	queryNames   []string // the parameters among them
 	liveInput    string
 }
 
@@ -113,6 +114,9 @@ func (c *Condition) inspect(e ast.Expr) error {
 			return forbiddenPlaceholder("{" + key + "}")
 		}
 		c.placeholders = append(c.placeholders, key)
+		if name, ok := strings.CutPrefix(key, queryPrefix); ok {
+			c.queryNames = append(c.queryNames, name)
+		}
 		if !knownInAdvance.MatchString(key) || connectionSpecific.MatchString(key) {
 			c.liveInput = "{" + key + "}"
 		}
@@ -142,6 +146,11 @@ func (c *Condition) Match(r *http.Request) (bool, error) {
 	if hook.Connects(r) {
 		r = r.WithContext(r.Context())
 		r.Method = http.MethodGet
+	}
+	if c.queryNames != nil {
+		if _, err := wellFormed(r.URL.RawQuery, c.queryNames); err != nil {
+			return false, err
+		}
 	}
 	in := input{r}
 	result, _, err := c.program.Eval(in)

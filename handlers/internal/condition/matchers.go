@@ -34,7 +34,7 @@ var matchers = map[string]struct {
 	"protocol":      {"'https'", 1, 1, "the protocol", func(a arguments) matcher { return caddyhttp.MatchProtocol(strings.ToLower(a.list[0])) }},
 	"client_ip":     {"'10.0.0.0/8'", 1, math.MaxInt, "the address of the client", func(a arguments) matcher { return &caddyhttp.MatchClientIP{Ranges: a.list} }},
 	"remote_ip":     {"'10.0.0.0/8'", 1, math.MaxInt, "the address of the client", func(a arguments) matcher { return &caddyhttp.MatchRemoteIP{Ranges: a.list} }},
-	"query":         {"{'debug': '1'}", 0, 0, "", func(a arguments) matcher { return caddyhttp.MatchQuery(a.fields) }},
+	"query":         {"{'debug': '1'}", 0, 0, "", func(a arguments) matcher { return newQueryMatcher(a.fields) }},
 	"header":        {"{'X-Beta': '1'}", 0, 0, "", func(a arguments) matcher { return caddyhttp.MatchHeader(a.fields) }},
 	"path_regexp":   {"'^/v[12]/'", 1, 2, "", func(a arguments) matcher { return &caddyhttp.MatchPathRE{MatchRegexp: *a.regexp(2)} }},
 	"header_regexp": {"'Accept', 'json$'", 2, 3, "", func(a arguments) matcher { return caddyhttp.MatchHeaderRE{a.list[len(a.list)-2]: a.regexp(3)} }},

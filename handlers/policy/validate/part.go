@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -81,12 +82,15 @@ type violation struct {
 	Problem string `json:"problem"`
 }
 
+// nestedField matches the root of a field that the problem of an alternative names.
+var nestedField = regexp.MustCompile(`(\(\d+\) |, )data([.\[])`)
+
 // check returns the violations of the schema.
 func (s *partSchema) check(data []byte) []violation {
 	var all []violation
 	err := s.schema.Check(data)
 	for _, fe := range resource.FieldErrors(err) {
-		all = append(all, violation{s.part + strings.TrimPrefix(fe.Field, "data"), fe.Problem})
+		all = append(all, violation{s.part + strings.TrimPrefix(fe.Field, "data"), nestedField.ReplaceAllString(fe.Problem, "${1}"+s.part+"$2")})
 	}
 	if err != nil && all == nil {
 		all = append(all, violation{s.part, "cannot be checked"})

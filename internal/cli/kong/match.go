@@ -108,6 +108,9 @@ func (m *match) readPath(path string) {
 func (m *match) readHosts() {
 	r := m.route
 	for _, host := range r.texts("hosts") {
+		if strings.ContainsAny(host, " \t/") {
+			r.invalid("hosts", "must be host names, such as api.example.com or *.example.com")
+		}
 		if hostPort.MatchString(host) {
 			r.c.report(Differs, r.line("hosts"), "%s: hosts match on every port", r.what)
 		}

@@ -17,7 +17,7 @@ type edit struct {
 var (
 	// actions are in the order in which Kong applies them.
 	actions       = []string{"remove", "rename", "replace", "add", "append"}
-	sensitiveName = regexp.MustCompile(`(?i)auth|key|token|secret|passw|cookie|signature|credential`)
+	sensitiveName = regexp.MustCompile(`(?i)auth|key|token|secret|pass|pwd|cookie|signature|credential`)
 )
 
 // secret reports whether the value must not appear in a resource that any reader can see.

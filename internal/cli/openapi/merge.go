@@ -3,7 +3,9 @@ package openapi
 import (
 	"encoding/json"
 	"reflect"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -37,7 +39,11 @@ func (f *Found) Merge(existing []*resource.Route) (again bool) {
 		switch {
 		case old == nil:
 			if used[route.Name] {
+				earlier := byName[route.Name]
 				route.Name = taken.unique(route.Name)
+				if earlier.Service == route.Service {
+					f.Warnings = append(f.Warnings, Warning{place, "gets the new route " + route.Name + ", without the steps of " + earlier.Name + ", which keeps its old path"})
+				}
 			}
 			if len(claims) > 1 && byClaim[claims[1].Token] != nil {
 				route.Paths = route.Paths[:1]
@@ -47,8 +53,7 @@ func (f *Found) Merge(existing []*resource.Route) (again bool) {
 			f.Routes[i] = nil
 		default:
 			merged := *old
-			merged.Use = f.withAuthentication(place, withValidate(old.Use, route.Use), route.Use)
-			f.checkParameters(&merged, route)
+			merged.Use = f.withAuthentication(place, withValidate(old.Use, withParameterNames(route, old.Paths[0])), route.Use)
 			f.Routes[i], again = &merged, true
 		}
 	}
@@ -56,13 +61,58 @@ func (f *Found) Merge(existing []*resource.Route) (again bool) {
 	return again
 }
 
-// checkParameters warns if validate would not find path parameters, because an existing route has other names for them.
-// Renaming them could break its modules.
-func (f *Found) checkParameters(merged, imported *resource.Route) {
+// withParameterNames returns the steps of an imported route with the names that an existing route's pattern has for the
+// path parameters. Renaming those instead could break its modules.
+func withParameterNames(imported *resource.Route, pattern string) json.RawMessage {
 	steps := stepsOf(imported.Use)
-	if at := indexOf(steps, "validate"); at >= 0 && optionsOf(steps[at]["validate"])["path"] != nil && merged.Paths[0] != imported.Paths[0] {
-		f.Warnings = append(f.Warnings, Warning{"paths." + imported.Paths[0], "has path parameters that are not checked, because the existing route names them differently"})
+	at := indexOf(steps, "validate")
+	from, to := parameterNames(imported.Paths[0]), parameterNames(pattern)
+	if at < 0 || len(from) != len(to) || slices.Equal(from, to) {
+		return imported.Use
 	}
+	renamed := func(name string) string {
+		if i := slices.Index(from, name); i >= 0 {
+			return to[i]
+		}
+		return name
+	}
+	renameKeys := func(data json.RawMessage, prefix string) json.RawMessage {
+		members := step{}
+		for key, value := range optionsOf(data) {
+			if name, ok := strings.CutPrefix(key, prefix); ok {
+				key = prefix + renamed(name)
+			}
+			members[key] = value
+		}
+		return encode(members)
+	}
+	options := optionsOf(steps[at]["validate"])
+	if schema := optionsOf(options["path"]); schema["properties"] != nil {
+		var required []string
+		if json.Unmarshal(schema["required"], &required) == nil {
+			for i, name := range required {
+				required[i] = renamed(name)
+			}
+			schema["required"] = encode(required)
+		}
+		schema["properties"] = renameKeys(schema["properties"], "")
+		options["path"] = encode(schema)
+	}
+	if options["styles"] != nil {
+		options["styles"] = renameKeys(options["styles"], "path.")
+	}
+	steps[at]["validate"] = encode(options)
+	return encode(steps)
+}
+
+// parameterName matches the beginning of a parameter in a pattern, but not a repetition such as {2} in its expression.
+var parameterName = regexp.MustCompile(`\{([^\d{}:][^{}:]*)[:}]`)
+
+func parameterNames(pattern string) (names []string) {
+	for _, match := range parameterName.FindAllStringSubmatch(pattern, -1) {
+		names = append(names, match[1])
+	}
+	return names
 }
 
 func stepsOf(use json.RawMessage) (steps []step) {

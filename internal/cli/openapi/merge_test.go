@@ -61,3 +61,19 @@ func TestMergeKeepsHosts(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+// A renamed path parameter stays checked under the name that the route has, and a new path gets a warning.
+func TestMergeChangedPaths(t *testing.T) {
+	describe := func(path, name string) *Found {
+		return read(t, "3.1.0", `paths: {"`+path+`/{`+name+`}": {get: {operationId: get, parameters: [{name: `+name+`, in: path, required: true, schema: {type: integer}}]}}}`)
+	}
+	stored, renamed, moved := describe("/items", "id").Routes, describe("/items", "item_id"), describe("/v2/items", "id")
+	renamed.Merge(stored)
+	if diff := cmp.Diff(stored, renamed.Routes); diff != "" || !strings.Contains(string(stored[0].Use), `"id"`) {
+		t.Errorf("%s (-stored +merged):\n%s", stored[0].Use, diff)
+	}
+	moved.Merge(stored)
+	if last := moved.Warnings[len(moved.Warnings)-1]; !strings.Contains(last.Problem, "gets the new route get-2, without the steps of get") {
+		t.Errorf("got %v", last)
+	}
+}

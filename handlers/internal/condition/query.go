@@ -1,0 +1,83 @@
+package condition
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+)
+
+// queryPrefix begins the placeholder of a query parameter.
+const queryPrefix = "http.request.uri.query."
+
+// maxQueryPairs is the number of pairs from which package url parses none.
+const maxQueryPairs = 10_000
+
+// malformedQueryError is the error of a condition that reads a parameter which upstreams may parse differently.
+type malformedQueryError struct{ name string }
+
+func (e malformedQueryError) Error() string {
+	return fmt.Sprintf("the query parameter %s is malformed", e.name)
+}
+
+// Is makes steps and routes treat the parameter like any other value that the request lacks.
+func (malformedQueryError) Is(target error) bool { return target == ErrUnset }
+
+// wellFormed returns a query without its malformed pairs. It fails if one of those may be a named parameter to an
+// upstream, such as one that also splits at semicolons.
+func wellFormed(raw string, names []string) (string, error) {
+	if strings.Count(raw, "&") >= maxQueryPairs-1 {
+		return "", malformedQueryError{names[0]}
+	}
+	if !strings.ContainsAny(raw, ";%") {
+		return raw, nil
+	}
+	var kept []string
+	for pair := range strings.SplitSeq(raw, "&") {
+		if _, err := url.QueryUnescape(pair); err == nil && !strings.Contains(pair, ";") {
+			kept = append(kept, pair)
+			continue
+		}
+		for piece := range strings.SplitSeq(pair, ";") {
+			name, _, _ := strings.Cut(piece, "=")
+			if decoded, err := url.QueryUnescape(name); err == nil {
+				name = decoded
+			}
+			if slices.Contains(names, name) {
+				return "", malformedQueryError{name}
+			}
+		}
+	}
+	return strings.Join(kept, "&"), nil
+}
+
+// queryMatcher is Caddy's matcher, which by itself matches no query that has any malformed pair. A client could add
+// one to skip a guard.
+type queryMatcher struct {
+	caddyhttp.MatchQuery
+	names []string
+}
+
+func newQueryMatcher(fields map[string][]string) matcher {
+	if len(fields) == 0 {
+		return caddyhttp.MatchQuery(fields)
+	}
+	return queryMatcher{fields, slices.Sorted(maps.Keys(fields))}
+}
+
+// MatchWithError implements [caddyhttp.RequestMatcherWithError].
+func (m queryMatcher) MatchWithError(r *http.Request) (bool, error) {
+	query, err := wellFormed(r.URL.RawQuery, m.names)
+	if err != nil {
+		return false, err
+	}
+	if query != r.URL.RawQuery {
+		r = r.WithContext(r.Context())
+		r.URL = &url.URL{RawQuery: query}
+	}
+	return m.MatchQuery.MatchWithError(r)
+}
