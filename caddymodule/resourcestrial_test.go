@@ -16,11 +16,12 @@ func TestTryResourcesInBatches(t *testing.T) {
 	if testing.Short() {
 		t.Skip("checks a large set of resources")
 	}
-	ctx, err := caddy.ProvisionContext(&caddy.Config{AppsRaw: caddy.ModuleMap{"dgate": []byte(`{"storage":"memory"}`)}})
-	if err != nil {
+	t.Setenv("XDG_DATA_HOME", t.TempDir())
+	t.Cleanup(func() { _ = caddy.Stop() })
+	if err := caddy.Load([]byte(`{"admin": {"disabled": true, "config": {"persist": false}}, "apps": {"dgate": {"storage": "memory"}}}`), true); err != nil {
 		t.Fatal(err)
 	}
-	app, err := ctx.App("dgate")
+	app, err := caddy.ActiveContext().App("dgate")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,22 +64,11 @@ type public struct{ key any }
 
 // Public parses a PEM public key or certificate. The error continues a sentence that begins with the option's name.
 func Public(text string) (Keys, error) {
-	blocks, err := pemfile.Decode(text)
+	key, err := pemfile.PublicKey(text)
 	if err != nil {
 		return nil, err
 	}
-	for _, block := range blocks {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return public{cert.PublicKey}, nil
-		}
-		if key, err := x509.ParsePKIXPublicKey(block.Bytes); err == nil {
-			return public{key}, nil
-		}
-		if key, err := x509.ParsePKCS1PublicKey(block.Bytes); err == nil {
-			return public{key}, nil
-		}
-	}
-	return nil, errors.New("must have a public key or a certificate in PEM")
+	return public{key}, nil
 }
 
 // Algorithms implements [Keys].

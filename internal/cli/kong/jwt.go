@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dgate-io/caddy-dgate/internal/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
 )
 
 // convertJWT returns one jwt step for each credential of the consumers that the rules admit.
@@ -93,7 +93,7 @@ func (c *converter) jwtKey(u *consumer, o *object, encoded bool) (key func() opt
 	minimum, symmetric := map[string]int{"HS256": 32, "HS384": 48, "HS512": 64}[algorithm]
 	if !symmetric {
 		public := strings.TrimSpace(o.text("rsa_public_key")) + "\n"
-		if _, err := jwt.Public(public); err != nil || strings.Contains(public, "PRIVATE") {
+		if _, err := pemfile.PublicKey(public); err != nil || strings.Contains(public, "PRIVATE") {
 			return nil, "has no valid public key in rsa_public_key"
 		}
 		return func() option { return option{"key", public} }, ""
