@@ -6,9 +6,11 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/schedule"
 )
 
-// levelRoutes introduced modules in the steps of namespaces and services, and parameters in the conditions of steps.
+// levelRoutes introduced modules in the steps of namespaces and services, parameters in the conditions of steps,
+// and the schedules of [schedule.Extended].
 const levelRoutes = 12
 
 // LevelOf returns the feature level that every node needs before an encoded resource of this kind can be
@@ -31,6 +33,9 @@ func (k *Kind) LevelOf(data []byte) int {
 		if f.Level > level && !fields.FieldByIndex(f.index).IsZero() {
 			level = f.Level
 		}
+	}
+	if m, ok := obj.(*Module); ok && schedule.Extended(m.Schedule) {
+		level = max(level, levelRoutes)
 	}
 	if holder, ok := obj.(interface{ Steps() []Step }); ok {
 		for _, step := range holder.Steps() {

@@ -17,11 +17,22 @@ const syntax = cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow |
 	cron.Descriptor | cron.DowOrDom | cron.StepWildcard | cron.StrictDays | cron.AlignEvery
 
 // Schedule is when something runs.
-type Schedule struct{ times cron.ScheduleWithPrev }
+type Schedule struct {
+	times cron.ScheduleWithPrev
+	// zone is set if local times that occur twice in it count only the first time.
+	zone *time.Location
+}
+
+// everyHour is the hours field of a schedule that runs around the clock.
+const everyHour = 1<<24 - 1
 
 // Parse reads a schedule, such as "30 3 * * *", "TZ=Europe/Berlin 0 9 * * mon-fri", "@daily" or "@every 10m".
 // Without a time zone it is in UTC.
 func Parse(text string) (Schedule, error) {
+	text, err := expand(text)
+	if err != nil {
+		return Schedule{}, err
+	}
 	parser := cron.MustNewParser(syntax)
 	parsed, err := parser.Parse(text)
 	if err != nil {
@@ -29,9 +40,13 @@ func Parse(text string) (Schedule, error) {
 	}
 	switch times := parsed.(type) {
 	case *cron.SpecSchedule:
-		return Schedule{times}, nil
+		// An hourly job also runs in the hour that is repeated. The parser's time.Local stands for no zone.
+		if times.Hour&everyHour == everyHour || times.Location == time.Local {
+			return Schedule{times: times}, nil
+		}
+		return Schedule{times: times, zone: times.Location}, nil
 	case cron.AlignedSchedule:
-		return Schedule{times}, nil
+		return Schedule{times: times}, nil
 	}
 	return Schedule{}, errors.New("its run times would differ between nodes")
 }
@@ -47,17 +62,18 @@ var fields = [...]struct{ name, values string }{
 
 // explain finds the field that is wrong, or else the cause of an error.
 func explain(parser cron.Parser, text string, err error) error {
-	words := strings.Fields(text)
-	if len(words) > 0 && strings.Contains(words[0], "TZ=") {
-		words = words[1:]
-	}
+	_, words := split(text)
 	if len(words) == len(fields) {
 		for i, field := range fields {
 			alone := []string{"*", "*", "*", "*", "*"}
 			alone[i] = words[i]
-			if _, wrong := parser.Parse(strings.Join(alone, " ")); wrong != nil {
-				return fmt.Errorf("%s is wrong: %s are %s", words[i], field.name, field.values)
+			if _, wrong := parser.Parse(strings.Join(alone, " ")); wrong == nil {
+				continue
 			}
+			if _, wrong := cron.MustNewParser(syntax | cron.LenientSteps).Parse(strings.Join(alone, " ")); wrong == nil {
+				return fmt.Errorf("the step of %s exceeds its range of %s; for an interval, use a form like @every 90m or @every 2d", words[i], field.name)
+			}
+			return fmt.Errorf("%s is wrong: %s are %s", words[i], field.name, field.values)
 		}
 	}
 	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
@@ -67,9 +83,34 @@ func explain(parser cron.Parser, text string, err error) error {
 }
 
 // Next is the first time after t.
-func (s Schedule) Next(t time.Time) time.Time { return s.times.Next(t.UTC()) }
+func (s Schedule) Next(t time.Time) time.Time {
+	t = s.times.Next(t.UTC())
+	for s.repeated(t) {
+		t = s.times.Next(t)
+	}
+	return t
+}
 
 // Last is the last time until t, t included. All times are whole seconds.
 func (s Schedule) Last(t time.Time) time.Time {
-	return s.times.Prev(t.UTC().Truncate(time.Second).Add(time.Second))
+	t = s.times.Prev(t.UTC().Truncate(time.Second).Add(time.Second))
+	for s.repeated(t) {
+		t = s.times.Prev(t)
+	}
+	return t
+}
+
+// repeated reports whether the local time of t has already occurred, before the clocks went back.
+func (s Schedule) repeated(t time.Time) bool {
+	if s.zone == nil || t.IsZero() {
+		return false
+	}
+	t = t.In(s.zone)
+	change, _ := t.ZoneBounds()
+	if change.IsZero() {
+		return false
+	}
+	_, before := change.Add(-time.Second).Zone()
+	_, after := t.Zone()
+	return t.Sub(change) < time.Duration(before-after)*time.Second
 }

@@ -22,6 +22,8 @@ var newFeatures = []struct{ path, body, marker string }{
 	{"/api/v1/route/default/host", `{"hosts": ["a.test"], "paths": ["/host"]}`, `"hosts":["a.test"]`},
 	{"/api/v1/route/default/when", `{"paths": ["/when"], "when": "method('GET')"}`, `"when":"method(`},
 	{"/api/v1/route/default/param", `{"paths": ["/param/{id}"], "use": [{"caddy": "header X-Id {path.id}"}]}`, `{path.id}`},
+	{"/api/v1/module/default/days", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1d"}`, `"schedule":"@every 1d"`},
+	{"/api/v1/module/default/step", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "0 */24 * * *"}`, `"schedule":"0 */24 * * *"`},
 }
 
 // TestMixedVersions upgrades a cluster node by node while clients write, after an upgrade that is rolled
