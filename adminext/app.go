@@ -45,7 +45,7 @@ type App interface {
 	Audit(selected func(namespace string) bool) *audit.Report
 	// Schedules are the modules with a schedule. It is called after State.
 	Schedules() ([]Schedule, error)
-	// RunScheduled runs the hook scheduled of a module now, on this node.
+	// RunScheduled runs the hook scheduled of a module on this node, after any run that is in progress.
 	RunScheduled(ctx context.Context, module resource.Key) error
 	// TestModule has a module answer a request, without any effect. It is called after State.
 	TestModule(ctx context.Context, test ModuleTest) (*ModuleTestResult, error)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -125,7 +124,7 @@ func (a *App) Schedules() ([]adminext.Schedule, error) { return a.node.Schedules
 
 // RunScheduled implements [adminext.App].
 func (a *App) RunScheduled(ctx context.Context, module resource.Key) error {
-	return a.node.Gateway.RunScheduled(ctx, module, time.Now())
+	return a.node.RunScheduled(ctx, module)
 }
 
 // TestModule implements [adminext.App].

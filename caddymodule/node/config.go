@@ -19,7 +19,9 @@ import (
 
 // Settings are what a configuration can change of a running node.
 type Settings struct {
-	Logger *zap.Logger
+	// ManualSchedules keeps scheduled modules from running by themselves. It is read when the node starts.
+	ManualSchedules bool
+	Logger          *zap.Logger
 	// Fetch is where scripts may connect to.
 	Fetch fetch.Policy
 	// Network is what scripts, services and policies connect to instead of the network. Default: the network.

@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/schedule"
+	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
 const (
@@ -26,8 +27,11 @@ const (
 
 // jobOf is a module with a schedule, as the cluster knows it.
 func jobOf(m *resource.Module) schedule.Job {
-	return schedule.Job{Name: scheduledJobs + m.Namespace + "/" + m.Name, Schedule: m.Schedule, Since: m.UpdatedAt}
+	return schedule.Job{Name: jobName(m.Key()), Schedule: m.Schedule, Since: m.UpdatedAt}
 }
+
+// jobName names the job of a module, and its lock.
+func jobName(module resource.Key) string { return scheduledJobs + module.Namespace + "/" + module.Name }
 
 // scheduler runs modules at the times of their schedules, each time on one node of the cluster.
 func (n *Node) scheduler() *schedule.Keeper {
@@ -40,11 +44,26 @@ func (n *Node) scheduler() *schedule.Keeper {
 			}
 			return jobs, changed
 		},
+		Claimed: func(job, slot string) bool {
+			last, _, err := n.Store.LastRun(job)
+			return err == nil && last >= slot // Once reports the error
+		},
+		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
+			lock, err := n.Store.TryLock(ctx, job)
+			if lock == nil {
+				return err == nil, err
+			}
+			n.holding(ctx, lock, run)
+			return false, nil
+		},
 		Once: n.Store.Once,
-		Run: func(ctx context.Context, job schedule.Job, due time.Time) {
+		Run: func(ctx context.Context, job schedule.Job, due time.Time) error {
 			namespace, name, _ := strings.Cut(strings.TrimPrefix(job.Name, scheduledJobs), "/")
+			return n.Gateway.RunScheduled(ctx, resource.Key{Kind: "module", Namespace: namespace, Name: name}, due)
+		},
+		Ended: func(ctx context.Context, job schedule.Job, due time.Time, err error) {
 			ended := doneRuns
-			if err := n.Gateway.RunScheduled(ctx, resource.Key{Kind: "module", Namespace: namespace, Name: name}, due); err != nil {
+			if err != nil {
 				ended = failedRuns // the log has why
 			}
 			n.recordRun(ctx, ended+job.Name, schedule.Slot(due))
@@ -53,6 +72,38 @@ func (n *Node) scheduler() *schedule.Keeper {
 			n.logger().Warn("failed to start a scheduled run", zap.String("job", job.Name), zap.Error(err))
 		},
 	}
+}
+
+// RunScheduled runs a scheduled module on this node, as soon as it is not running anywhere in the cluster.
+func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
+	if err := n.Gateway.CheckScheduled(module); err != nil {
+		return err
+	}
+	lock, err := n.Store.Lock(ctx, jobName(module))
+	if err != nil {
+		return err
+	}
+	n.holding(ctx, lock, func(ctx context.Context) { err = n.Gateway.RunScheduled(ctx, module, time.Now()) })
+	return err
+}
+
+// holding calls run and then releases the lock of its job. It cancels run if the lock is lost, which happens before
+// another node can take it.
+func (n *Node) holding(ctx context.Context, lock *raftstorage.Lock, run func(context.Context)) {
+	defer func() {
+		late, done := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
+		defer done()
+		if err := lock.Unlock(late); err != nil {
+			n.logger().Warn("failed to unlock a scheduled job; retrying in the background", zap.String("job", lock.Name), zap.Error(err))
+		}
+	}()
+	locked, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stop := context.AfterFunc(lock.Context(), func() {
+		cancel(fmt.Errorf("canceled because this node lost the job's lock: %w", context.Cause(lock.Context())))
+	})
+	defer stop()
+	run(locked)
 }
 
 // startSchedules begins to run what is scheduled, until ctx or endSchedules ends it.
@@ -69,6 +120,9 @@ func (n *Node) startSchedules(ctx context.Context) {
 // followSchedules runs what is scheduled until ctx ends. Runs that this node had begun when it was killed have
 // failed, which is stored first.
 func (n *Node) followSchedules(ctx context.Context) {
+	if n.settings.Load().ManualSchedules {
+		return
+	}
 	var recording sync.WaitGroup
 	defer recording.Wait()
 	modules, _ := n.Gateway.Scheduled()

@@ -49,7 +49,7 @@ func TestFailedRuns(t *testing.T) {
 		failed bool
 	}{{1998, t.Context(), true}, {1999, t.Context(), true}, {2000, t.Context(), false}, {2001, stopped, true}, {2002, t.Context(), false}} {
 		claim(run.year)
-		keeper.Run(run.ctx, jobs[0], due(run.year))
+		keeper.Ended(run.ctx, jobs[0], due(run.year), keeper.Run(run.ctx, jobs[0], due(run.year)))
 		list, err := n.Schedules()
 		if err != nil || len(list) != 1 || list[0].Last == nil || !list[0].Last.Equal(due(run.year)) || list[0].Failed != run.failed {
 			t.Errorf("%d: got %+v, %v", run.year, list, err)
@@ -105,6 +105,24 @@ func TestRunsFinish(t *testing.T) {
 	default:
 		t.Error("nobody has waited for the run")
 	}
+}
+
+// A run stops when its node loses the lock, because another node may then start one.
+func TestLostLockCancelsRun(t *testing.T) {
+	n := start(t, Key{Memory: true})
+	lock, err := n.Store.Lock(t.Context(), "job")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.holding(t.Context(), lock, func(ctx context.Context) {
+		if err := lock.Unlock(ctx); err != nil {
+			t.Fatal(err)
+		}
+		<-ctx.Done()
+		if cause := context.Cause(ctx); !strings.Contains(cause.Error(), "lost the job's lock") {
+			t.Errorf("canceled by %v", cause)
+		}
+	})
 }
 
 // start starts a node until the test ends.

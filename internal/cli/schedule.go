@@ -25,7 +25,7 @@ func (s *session) scheduleCommand() *cobra.Command {
 func (s *session) runScheduleCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "run <module>", Short: "Run a module's scheduled hook now",
-		Long:              "Run a module's scheduled hook now, on the node at --admin. Waits for the run to finish, and fails if the run fails.",
+		Long:              "Run a module's scheduled hook now, on the node at --admin. If the job is running\non any node, waits for that run first. Fails if the new run fails.",
 		Example:           "  " + s.program.Name + " schedule run clean",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Args:              argCount(1, 1, "schedule run takes the name of one module, as in schedule run clean"),

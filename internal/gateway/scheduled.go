@@ -68,16 +68,31 @@ func (g *Gateway) Scheduled() ([]*resource.Module, <-chan struct{}) {
 	return all, changed
 }
 
-// RunScheduled runs the hook scheduled of a module, for a time that its schedule has. The log also has why it fails.
-func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.Time) error {
+// CheckScheduled returns an error unless the module exists and has a schedule.
+func (g *Gateway) CheckScheduled(key resource.Key) error {
+	_, err := g.scheduledIn(key)
+	return err
+}
+
+// scheduledIn returns the namespace of a module with a schedule.
+func (g *Gateway) scheduledIn(key resource.Key) (*namespace, error) {
 	n := g.namespaces()[key.Namespace]
 	if n == nil || n.scheduled[key.Name] == nil {
-		return resource.Errorf(resource.NotFound, "module %s has no schedule in namespace %s", key.Name, key.Namespace)
+		return nil, resource.Errorf(resource.NotFound, "module %s has no schedule in namespace %s", key.Name, key.Namespace)
+	}
+	return n, nil
+}
+
+// RunScheduled runs the hook scheduled of a module, for a time that its schedule has. The log also has why it fails.
+func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.Time) error {
+	n, err := g.scheduledIn(key)
+	if err != nil {
+		return err
 	}
 	g.tasks.began()
 	defer g.tasks.ended()
 	s, names := n.scheduled[key.Name], Names{Namespace: key.Namespace, Module: key.Name}
-	err := s.run(ctx, n.res, due)
+	err = s.run(ctx, n.res, due)
 	if err != nil {
 		g.logFailure(zapcore.ErrorLevel, "a scheduled run failed", names, hook.Hooks[hook.Scheduled].Name, err)
 	}

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 )
@@ -9,6 +10,8 @@ import (
 const (
 	// retryPause is how long a node waits before it asks the cluster again whether a run is its own.
 	retryPause = 5 * time.Second
+	// busyPause is how long a run that is due waits before it tries the lock of its job again.
+	busyPause = 250 * time.Millisecond
 	// maxSleep bounds how late a run can be if the clock of the node is set.
 	maxSleep = time.Minute
 )
@@ -23,15 +26,22 @@ type Job struct {
 	Since time.Time
 }
 
-// Keeper runs jobs, each time on one of the nodes that have one. If none was there at a time, the run is made
-// up for by the first that is, once for all that were missed.
+// Keeper runs jobs, each time on one of the nodes that have one, and never two runs of a job at once. Runs that
+// were missed, because no node was up or the job was still running, are made up for by a single run.
 type Keeper struct {
 	// Jobs are those that there are now, and what is closed when there may be others.
 	Jobs func() ([]Job, <-chan struct{})
+	// Claimed reports whether a node is known to have claimed this run of a job or a later one. It may be out of date.
+	Claimed func(job, slot string) bool
+	// TryLock calls run while it holds the cluster's lock of a job, or reports that the lock is busy. The context
+	// of run ends with ctx, or when the lock is lost.
+	TryLock func(ctx context.Context, job string, run func(context.Context)) (busy bool, err error)
 	// Once tells whether this node is the first to ask for a run of a job, or for a later one.
 	Once func(ctx context.Context, job, slot string) (bool, error)
 	// Run runs a job that was due at a time.
-	Run func(ctx context.Context, job Job, due time.Time)
+	Run func(ctx context.Context, job Job, due time.Time) error
+	// Ended receives the result of Run, after the lock is released.
+	Ended func(ctx context.Context, job Job, due time.Time, err error)
 	// Failed is told why a job does not run yet.
 	Failed func(job Job, err error)
 }
@@ -88,19 +98,45 @@ func (k *Keeper) keep(ctx, waiting context.Context, job Job) {
 		if due.IsZero() || !sleepUntil(waiting, due) {
 			return
 		}
-		mine, err := k.Once(waiting, job.Name, Slot(due))
+		busy, err := k.attempt(ctx, job, due)
+		var pause time.Duration
 		switch {
-		case err != nil && waiting.Err() == nil:
-			k.Failed(job, err)
-			if !sleepUntil(waiting, time.Now().Add(retryPause)) {
-				return
+		case err != nil:
+			if waiting.Err() == nil {
+				k.Failed(job, err)
 			}
-			continue
-		case mine:
-			k.Run(ctx, job, due)
+			pause = retryPause
+		case busy:
+			pause = busyPause
+		default:
+			before = due
+			if times.Last(time.Now()).After(due) {
+				pause = busyPause // a job that is always late must not starve a manual run
+			}
 		}
-		before = due
+		if !sleepUntil(waiting, time.Now().Add(pause)) {
+			return
+		}
 	}
+}
+
+// attempt runs a job unless another node has claimed the run, or the job is busy. It claims the run only while it
+// holds the lock, so a node that dies while it waits takes no run with it.
+func (k *Keeper) attempt(ctx context.Context, job Job, due time.Time) (busy bool, err error) {
+	if k.Claimed(job.Name, Slot(due)) {
+		return false, nil
+	}
+	var mine bool
+	var claimErr, result error
+	busy, err = k.TryLock(ctx, job.Name, func(locked context.Context) {
+		if mine, claimErr = k.Once(locked, job.Name, Slot(due)); mine {
+			result = k.Run(locked, job, due)
+		}
+	})
+	if mine {
+		k.Ended(ctx, job, due, result)
+	}
+	return busy, errors.Join(err, claimErr)
 }
 
 // sleepUntil returns at a time of the node's clock, even if that is set, or false when ctx ends.

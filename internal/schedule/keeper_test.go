@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,13 +19,14 @@ type cluster struct {
 	mu     sync.Mutex
 	last   map[string]string
 	down   bool
+	locked map[string]bool
 	runs   []string
 	jobs   []Job
 	change chan struct{}
 }
 
 func newCluster(jobs ...Job) *cluster {
-	return &cluster{last: map[string]string{}, jobs: jobs, change: make(chan struct{})}
+	return &cluster{last: map[string]string{}, locked: map[string]bool{}, jobs: jobs, change: make(chan struct{})}
 }
 
 // node is one of its nodes.
@@ -33,6 +36,25 @@ func (c *cluster) node(name string) *Keeper {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return c.jobs, c.change
+		},
+		Claimed: func(job, slot string) bool {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return name != "b" && c.last[job] >= slot // b lags behind
+		},
+		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
+			c.mu.Lock()
+			busy := c.locked[job]
+			c.locked[job] = true
+			c.mu.Unlock()
+			if busy {
+				return true, nil
+			}
+			run(ctx)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.locked[job] = false
+			return false, nil
 		},
 		Once: func(_ context.Context, job, slot string) (bool, error) {
 			c.mu.Lock()
@@ -46,7 +68,8 @@ func (c *cluster) node(name string) *Keeper {
 			c.last[job] = slot
 			return true, nil
 		},
-		Run: func(_ context.Context, job Job, due time.Time) {
+		Run: func(context.Context, Job, time.Time) error { return nil },
+		Ended: func(_ context.Context, job Job, due time.Time, _ error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.runs = append(c.runs, fmt.Sprintf("%s %s", job.Name, due.Sub(start)))
@@ -120,4 +143,46 @@ func TestKeeper(t *testing.T) {
 		c.expect(t, "hourly 6h0m0s")
 		stop()
 	})
+}
+
+// Runs of random length, on three nodes and with edits of the job, never overlap, never repeat and never stall.
+func TestRunsDoNotOverlap(t *testing.T) {
+	for seed := range uint64(20) {
+		synctest.Test(t, func(t *testing.T) {
+			const interval = 10 * time.Second
+			c := newCluster(Job{"slow", "@every 10s", start})
+			lengths, edits := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
+			var running atomic.Int32
+			lastDue, lastEnd := start, start
+			run := func(ctx context.Context, _ Job, due time.Time) error {
+				defer running.Add(-1)
+				if running.Add(1) > 1 {
+					t.Errorf("seed %d: the run of %s overlaps another", seed, due.Sub(start))
+					return nil
+				}
+				if !due.After(lastDue) || time.Since(due) > interval || time.Since(lastEnd) > interval+time.Second {
+					t.Errorf("seed %d: at %s, ran %s after %s, which ended at %s", seed, time.Since(start), due.Sub(start), lastDue.Sub(start), lastEnd.Sub(start))
+				}
+				sleepUntil(ctx, time.Now().Add(time.Duration(lengths.Int64N(int64(4*interval)))))
+				lastDue, lastEnd = due, time.Now()
+				return nil
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			var following sync.WaitGroup
+			for _, name := range []string{"a", "b", "c"} {
+				keeper := c.node(name)
+				keeper.Run = run
+				following.Go(func() { keeper.Follow(ctx) })
+			}
+			for time.Since(start) < 10*time.Minute {
+				sleepUntil(ctx, time.Now().Add(interval+time.Duration(edits.Int64N(int64(time.Minute)))))
+				c.put(Job{"slow", "@every 10s", time.Now()})
+			}
+			cancel()
+			following.Wait()
+			if time.Since(lastDue) > 6*interval {
+				t.Errorf("seed %d: no run since %s", seed, lastDue.Sub(start))
+			}
+		})
+	}
 }
