@@ -157,6 +157,13 @@ func (g *gateway) apply(ctx context.Context, real *offline.Gateway, r resources)
 	if len(all) == 0 {
 		return nil
 	}
+	for _, res := range all {
+		if service, ok := res.Object.(*resource.Service); ok {
+			if err := offline.RemoveHealthChecks(service); err != nil {
+				return err
+			}
+		}
+	}
 	g.fakes.know(all)
 	return real.Apply(ctx, all)
 }

@@ -91,6 +91,7 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 		Logger: zap.NewNop(), Network: cmp.Or[fetch.Network](o.Network, noNetwork{}),
 		Fetch: o.Settings.Fetch, KEKs: o.Settings.KEKs, Gateway: o.Settings.Gateway,
 	}
+	s.ManualSchedules = true
 	s.Gateway.Discover = false // names are those of the network in memory
 	if o.Env != nil {
 		s.Gateway.Env = slices.Collect(maps.Keys(o.Env))

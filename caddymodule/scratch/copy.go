@@ -2,9 +2,9 @@ package scratch
 
 import (
 	"bytes"
-	"encoding/json"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -95,8 +95,8 @@ func (c *copier) add(key resource.Key) error {
 	if secret, ok := object.(*resource.Secret); ok {
 		secret.Data = secret.Name
 	}
-	if service, ok := object.(*resource.Service); ok && service.Proxy != nil {
-		if service.Proxy, err = withoutHealthChecks(service.Proxy); err != nil {
+	if service, ok := object.(*resource.Service); ok {
+		if err := offline.RemoveHealthChecks(service); err != nil {
 			return err
 		}
 	}
@@ -107,17 +107,6 @@ func (c *copier) add(key resource.Key) error {
 		}
 	}
 	return nil
-}
-
-// withoutHealthChecks removes them from a proxy configuration. Caddy counts failures by upstream address for the
-// whole process, so those of the fake upstream would take the real one out of rotation, and vice versa.
-func withoutHealthChecks(proxy json.RawMessage) (json.RawMessage, error) {
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(proxy, &fields); err != nil {
-		return nil, err
-	}
-	delete(fields, "health_checks")
-	return json.Marshal(fields)
 }
 
 func (c *copier) addAll(kind, namespace string) error {

@@ -1,8 +1,62 @@
 // expect(value), with the matchers that Jest and Vitest have, by the same names.
 (function ({ inspect: whole, same, compare }) {
-	const inspect = (v) => (v instanceof Error ? String(v) : whole(v)); // without its stack
+	const isObject = (v) => v !== null && typeof v === "object";
 	const names = (object) => Object.keys(object).sort();
 	const isPlain = (v) => v !== null && typeof v === "object" && [Object.prototype, null].includes(Object.getPrototypeOf(v));
+
+	// An Asymmetric stands for any value that passes its test, as in toEqual({ id: expect.any(String) }).
+	class Asymmetric {
+		#test;
+		constructor(label, test) {
+			this.label = label;
+			this.#test = test;
+		}
+		accepts(v) { return this.#test(v); }
+	}
+
+	function hasAsymmetric(v, seen = new Set()) {
+		if (v instanceof Asymmetric) return true;
+		if (!isObject(v) || seen.has(v) || ArrayBuffer.isView(v)) return false;
+		seen.add(v);
+		return (v instanceof Map || v instanceof Set ? [...v.values()] : Object.values(v)).some((item) => hasAsymmetric(item, seen));
+	}
+
+	// fill copies an expected value, and replaces each Asymmetric that accepts the actual value with that value. Only
+	// real differences remain, for the comparison and for its message.
+	function fill(actual, expected, above = []) {
+		if (expected instanceof Asymmetric) return expected.accepts(actual) ? actual : expected;
+		if (!isObject(actual) || !hasAsymmetric(expected)) return expected;
+		const cycle = above.find(([original]) => original === expected);
+		if (cycle) return cycle[1];
+		if (expected instanceof Set) return actual instanceof Set ? fillSet(actual, expected) : expected;
+		const copy = expected instanceof Map ? new Map() : Array.isArray(expected) ? [] : Object.create(Object.getPrototypeOf(expected));
+		above = [...above, [expected, copy]];
+		if (expected instanceof Map) {
+			for (const [key, v] of expected) copy.set(key, fill(actual instanceof Map ? actual.get(key) : undefined, v, above));
+		}
+		for (const key of Object.keys(expected)) copy[key] = fill(actual[key], expected[key], above);
+		return copy;
+	}
+
+	// fillSet pairs each expected item with the first actual one that is left.
+	function fillSet(actual, expected) {
+		const left = [...actual].filter((v) => !expected.has(v));
+		return new Set([...expected].map((item) => {
+			const i = actual.has(item) ? -1 : left.findIndex((v) => strictEqual(v, item));
+			return i < 0 ? item : left.splice(i, 1)[0];
+		}));
+	}
+
+	const strictEqual = (a, b) => same(a, fill(a, b), true);
+	const looseEqual = (a, b) => same(without(a), without(fill(a, b)), true);
+
+	function inspect(v, above = []) {
+		if (v instanceof Asymmetric) return v.label;
+		if (v instanceof Error) return String(v); // without its stack
+		if (!(Array.isArray(v) || isPlain(v)) || above.includes(v) || !hasAsymmetric(v)) return whole(v);
+		const items = Object.keys(v).map((key) => (Array.isArray(v) ? "" : key + ": ") + inspect(v[key], [...above, v])).join(", ");
+		return Array.isArray(v) ? `[ ${items} ]` : `{ ${items} }`;
+	}
 
 	// lines writes a value with each property on a line of its own, sorted, so that two of them can be compared.
 	function lines(v, indent = "", above = []) {
@@ -52,25 +106,28 @@
 	const fits = (error, expected) => {
 		const message = String(error?.message ?? error);
 		if (expected === undefined) return true;
+		if (expected instanceof Asymmetric) return expected.accepts(error);
 		if (typeof expected === "string") return message.includes(expected);
-		if (expected instanceof RegExp) return expected.test(message);
+		if (expected instanceof RegExp) return message.search(expected) >= 0;
 		if (typeof expected === "function") return error instanceof expected;
 		return message === expected.message;
 	};
 
+	const equality = (a, b, wanted) => [same(a, b, true), wanted, [a, b]];
+
 	// Each matcher returns whether it holds, what it expects in words, and perhaps the two values to compare.
 	const matchers = {
 		toBe: (a, b) => [Object.is(a, b), `to be ${inspect(b)}`, [a, b]],
-		toEqual: (a, b) => [same(without(a), without(b), true), `to equal ${inspect(b)}`, [without(a), without(b)]],
-		toStrictEqual: (a, b) => [same(a, b, true), `to equal ${inspect(b)}, strictly`, [a, b]],
-		toMatchObject: (a, b) => [same(part(a, b), b, true), `to match ${inspect(b)}`, [part(a, b), b]],
-		toMatch: (a, b) => [typeof a === "string" && (b instanceof RegExp ? b.test(a) : a.includes(b)), `to match ${inspect(b)}`],
+		toEqual: (a, b) => equality(without(a), without(fill(a, b)), `to equal ${inspect(b)}`),
+		toStrictEqual: (a, b) => equality(a, fill(a, b), `to equal ${inspect(b)}, strictly`),
+		toMatchObject: (a, b) => equality(part(a, b), fill(a, b), `to match ${inspect(b)}`),
+		toMatch: (a, b) => [typeof a === "string" && (b instanceof RegExp ? a.search(b) >= 0 : a.includes(b)), `to match ${inspect(b)}`],
 		toContain: (a, b) => [has(a, b, Object.is), `to contain ${inspect(b)}`],
-		toContainEqual: (a, b) => [has(a, b, (x, y) => same(x, y, true)), `to contain ${inspect(b)}`],
+		toContainEqual: (a, b) => [has(a, b, strictEqual), `to contain ${inspect(b)}`],
 		toHaveLength: (a, b) => [a?.length === b, `to have the length ${b}, not ${a?.length}`],
 		toHaveProperty(a, path, ...value) {
 			const [there, found] = at(a, path);
-			return [there && (value.length === 0 || same(found, value[0], true)), `to have the property ${path}` + (value.length ? ` with ${inspect(value[0])}` : "")];
+			return [there && (value.length === 0 || strictEqual(found, value[0])), `to have the property ${path}` + (value.length ? ` with ${inspect(value[0])}` : "")];
 		},
 		toBeTruthy: (a) => [Boolean(a), "to be truthy"],
 		toBeFalsy: (a) => [!a, "to be falsy"],
@@ -138,8 +195,34 @@
 
 	const both = (actual, settle) => Object.assign(expectation(actual, false, settle), { not: expectation(actual, true, settle) });
 
-	return function expect(actual) {
+	function expect(actual) {
 		if (arguments.length === 0) throw new TypeError("expect: expected a value");
 		return Object.assign(both(actual), { resolves: both(actual, resolves), rejects: both(actual, rejects) });
+	}
+
+	const primitives = new Map([[String, "string"], [Number, "number"], [Boolean, "boolean"], [BigInt, "bigint"], [Symbol, "symbol"]]);
+	expect.anything = () => new Asymmetric("Anything", (v) => v !== null && v !== undefined);
+	expect.any = (type) => {
+		if (typeof type !== "function") throw new TypeError(`expect.any: expected a constructor such as Number, got ${inspect(type)}`);
+		return new Asymmetric(`Any<${type.name}>`, (v) => (type === Object ? isObject(v) : typeof v === primitives.get(type) || v instanceof type));
 	};
+
+	// The matchers that take a sample: its type in words, a check of that type, and the test.
+	const isString = (v) => typeof v === "string";
+	const sampled = {
+		objectContaining: ["an object", isObject, (v, sample) => isObject(v) && Object.keys(sample).every((key) => key in v && looseEqual(v[key], sample[key]))],
+		arrayContaining: ["an array", Array.isArray, (v, sample) => Array.isArray(v) && sample.every((item) => v.some((x) => looseEqual(x, item)))],
+		stringContaining: ["a string", isString, (v, sample) => isString(v) && v.includes(sample)],
+		stringMatching: ["a string or a RegExp", (v) => isString(v) || v instanceof RegExp, (v, sample) => isString(v) && v.search(sample) >= 0],
+	};
+	expect.not = {};
+	for (const [name, [type, valid, test]] of Object.entries(sampled)) {
+		const create = (not) => (sample) => {
+			if (!valid(sample)) throw new TypeError(`expect.${name}: expected ${type}, got ${inspect(sample)}`);
+			return new Asymmetric(`${not ? "not." : ""}${name}(${inspect(sample)})`, (v) => test(v, sample) !== not);
+		};
+		expect[name] = create(false);
+		expect.not[name] = create(true);
+	}
+	return expect;
 })

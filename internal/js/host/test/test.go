@@ -41,7 +41,7 @@ var (
 	//go:embed expect.js
 	expectSource string
 
-	tests  = native.NewScript("tests", testsSource, nil)
+	tests  = native.NewScript("tests", testsSource, native.Needs(nodeutil.Comparing()...))
 	expect = native.NewScript("expect", expectSource, native.Needs(append(nodeutil.Comparing(), native.Function("compare", 2, compare))...))
 )
 

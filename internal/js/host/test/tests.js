@@ -1,5 +1,5 @@
 // The tests of a file: what it registers, and how one of them runs.
-(function () {
+(function ({ inspect }) {
 	const tests = [];
 	const underWay = new Set(); // errors with the places where the test has asked gateways that have not answered yet
 	let group = { names: [], before: [], after: [] };
@@ -22,7 +22,46 @@
 			group = outer;
 		}
 	};
-	const withModes = (make) => Object.assign(make(""), { only: make("only"), skip: make("skip") });
+
+	// rowsOf returns the arguments for each row of a table: an array, or a template with a heading like `a | b`.
+	function rowsOf(table, cells) {
+		if (!Array.isArray(table) || table.length === 0) throw new TypeError("each: expected an array with at least one row, as in each([[1, 2], [3, 4]])");
+		if (!table.raw) return table.every(Array.isArray) ? table : Array.from(table, (row) => [row]);
+		const columns = table[0].split("|").map((name) => name.trim());
+		if (cells.length === 0 || cells.length % columns.length !== 0) throw new TypeError(`each: expected rows of ${columns.length} values, got ${cells.length} values`);
+		return Array.from({ length: cells.length / columns.length }, (_, row) => [
+			Object.fromEntries(columns.map((name, i) => [name, cells[row * columns.length + i]])),
+		]);
+	}
+
+	const text = (v) => (typeof v === "string" ? v : inspect(v));
+	const number = (v) => (typeof v === "bigint" ? v : Number(v));
+	const verbs = { s: text, d: number, f: number, i: (v) => parseInt(v, 10), j: (v) => JSON.stringify(v), o: inspect, O: inspect, p: inspect };
+
+	// title fills in a name in one pass, so that a % or $ in a value stays as it is.
+	function title(name, row, index) {
+		let used = 0;
+		return name.replace(/%([sdfijoOp#$%])|\$(#|\w+(?:\.\w+)*)/g, (placeholder, verb, path) => {
+			if (verb === "%") return "%";
+			if (verb === "#" || path === "#") return index;
+			if (verb === "$") return index + 1;
+			if (verb) return used < row.length ? verbs[verb](row[used++]) : placeholder;
+			const keys = path.split(".");
+			return typeof row[0] === "object" && row[0] !== null && keys[0] in row[0] ? text(keys.reduce((v, key) => v?.[key], row[0])) : placeholder;
+		});
+	}
+
+	const withEach = (define) => Object.assign(define, {
+		each(table, ...cells) {
+			const rows = rowsOf(table, cells);
+			return (name, fn) => {
+				if (typeof name !== "string" || name === "") throw new TypeError('each: expected a name, as in each([1, 2])("handles %s", (n) => { … })');
+				callback("each", fn);
+				rows.forEach((row, i) => define(title(name, row, i) || '""', () => fn(...row)));
+			};
+		},
+	});
+	const withModes = (make) => Object.assign(withEach(make("")), { only: withEach(make("only")), skip: withEach(make("skip")) });
 
 	// What one test does is the return value of the hook that the runner calls.
 	async function run(index) {
