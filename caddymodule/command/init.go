@@ -22,12 +22,15 @@ var template embed.FS
 
 const declarations = "dgate.d.ts"
 
+// ignored is the .gitignore of a project: the data of dev, which includes keys, packages, and secrets.
+const ignored = hidden + "/\nnode_modules/\n.env\n"
+
 // initCommand writes a project that works.
 func initCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "init <folder>", Short: "Create a project with a module, a route and a test", GroupID: cli.GroupAuthors,
-		Long: "Create a project in a folder: a module, its route, a test, type declarations and\na " +
-			"Caddyfile. Writes nothing if one of the files already exists.",
+		Long: "Create a project in a folder: a module, its route, a test, type declarations, a\n" +
+			"Caddyfile and a .gitignore. Keeps an existing .gitignore, and writes nothing if\none of the other files already exists.",
 		Example: "  caddy dgate init shop",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -40,7 +43,16 @@ func initCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s has %s\n\nnext:\n%s", args[0], strings.Join(names, ", "), next(args[0]))
+			note := ""
+			switch err := writeNew(filepath.Join(args[0], ".gitignore"), []byte(ignored)); {
+			case errors.Is(err, fs.ErrExist):
+				note = "kept the existing .gitignore; it should list " + strings.Join(strings.Fields(ignored), ", ") + "\n"
+			case err != nil:
+				return err
+			default:
+				names = append(names, ".gitignore")
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, next(args[0]))
 			return err
 		},
 	}

@@ -70,6 +70,9 @@ func (p Program) complete() Program {
 func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	s := &session{program: p.complete(), stdin: stdin, stdout: stdout, stderr: stderr}
 	root := s.rootCommand()
+	if p.Commands == nil {
+		root.AddCommand(caddyOnlyCommands()...)
+	}
 	if args == nil {
 		args = []string{} // cobra would take those of the process
 	}
@@ -177,6 +180,18 @@ const rootHelp = `Manage the resources of a DGate gateway.
 
 Values are given as key=value; lists are separated by commas, durations are
 written like 50ms. key:=json takes a JSON value, key@=file the content of a file.`
+
+// caddyOnlyCommands are hidden commands that point to those of caddy dgate.
+func caddyOnlyCommands() (commands []*cobra.Command) {
+	for _, name := range []string{"init", "dev", "test", "check"} {
+		text := name + " is not part of dgate-cli: run caddy dgate " + name + ", with a Caddy that has the DGate plugin"
+		commands = append(commands, &cobra.Command{
+			Use: name, Long: text, Hidden: true, DisableFlagParsing: true,
+			RunE: func(*cobra.Command, []string) error { return errors.New(text) },
+		})
+	}
+	return commands
+}
 
 // helpCommand is "help [command…]", on every level.
 func helpCommand(parent *cobra.Command) *cobra.Command {
