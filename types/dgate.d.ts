@@ -2171,17 +2171,26 @@ declare var DecompressionStream: { readonly prototype: DecompressionStream; new 
 
 declare module "dgate/test" {
 	/** Defines a test, which passes unless the function throws or rejects. Test files are named *.test.ts. */
-	export const test: Test<() => unknown>;
+	export const test: Test<unknown>;
 
 	/** Groups tests and scopes beforeEach and afterEach to them. */
-	export const describe: Test<() => void>;
+	export const describe: Test<void>;
 
-	interface Test<F> {
-		(name: string, fn: F): void;
+	interface Test<R> extends Define<R> {
 		/** Runs only the tests marked with only. */
-		only(name: string, fn: F): void;
+		only: Define<R>;
 		/** Skips this test. */
-		skip(name: string, fn: F): void;
+		skip: Define<R>;
+	}
+
+	interface Define<R> {
+		(name: string, fn: () => R): void;
+		/** Defines one per row, with the row's items as arguments. In the name, %s is the next argument and %# the row's index. */
+		each<T extends readonly unknown[] | [unknown]>(rows: readonly T[]): (name: string, fn: (...row: T) => R) => void;
+		/** Defines one per row of a template whose first line names the columns. In the name, $column is a value. */
+		each(table: TemplateStringsArray, ...values: unknown[]): (name: string, fn: (row: any) => R) => void;
+		/** Defines one per value. In the name, %s is the value and $key one of its properties. */
+		each<T>(values: readonly T[]): (name: string, fn: (value: T) => R) => void;
 	}
 
 	/** Runs before each test of the file or group. */
@@ -2245,6 +2254,24 @@ declare module "dgate/test" {
 		/** Matches the rejection reason of a promise. */
 		rejects: Matchers<Promise<void>> & { not: Matchers<Promise<void>> };
 	};
+
+	/** Asymmetric matchers, which stand for values in toEqual, toMatchObject and the other deep comparisons. */
+	export namespace expect {
+		/** Any instance of a class, or any primitive of a type such as Number. */
+		function any(type: Function): any;
+		/** Any value but null and undefined. */
+		function anything(): any;
+		/** An object that has at least these properties. */
+		function objectContaining(properties: object): any;
+		/** An array that has at least these items, in any order. */
+		function arrayContaining(items: readonly unknown[]): any;
+		/** A string that contains a substring. */
+		function stringContaining(substring: string): any;
+		/** A string that matches a regular expression. */
+		function stringMatching(pattern: string | RegExp): any;
+		/** The opposites of these matchers. */
+		const not: Pick<typeof expect, "objectContaining" | "arrayContaining" | "stringContaining" | "stringMatching">;
+	}
 
 	export interface Matchers<R> {
 		/** The same value, compared with Object.is. */
