@@ -1,4 +1,4 @@
-// The module "crypto": hashes, random values and secret keys. What else there is of keys is in subtle.
+// The module "crypto": hashes, scrypt, random values and secret keys. What else there is of keys is in subtle.
 (function (host) {
 	const bytes = (data, encoding) => (typeof data === "string" ? Buffer.from(data, encoding) : data instanceof KeyObject ? data.export() : data);
 	const out = (data, encoding) => {
@@ -55,6 +55,12 @@
 		},
 		randomInt: host.randomInt,
 		randomUUID: host.randomUUID,
+		scrypt(password, salt, keylen, options, callback) {
+			if (callback === undefined) [options, callback] = [undefined, options];
+			if (typeof callback !== "function") throw new TypeError("scrypt: the last argument must be a callback");
+			host.scrypt(password, salt, keylen, options).then((key) => callback(null, out(key)), callback);
+		},
+		scryptSync: (password, salt, keylen, options) => out(host.scryptSync(password, salt, keylen, options)),
 		get subtle() { return host.web.subtle; },
 		timingSafeEqual(a, b) {
 			if (a.byteLength !== b.byteLength) throw new RangeError("Input buffers must have the same byte length");

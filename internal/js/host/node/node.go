@@ -6,6 +6,7 @@ package node
 import (
 	"embed"
 	"path"
+	"slices"
 
 	"github.com/dop251/goja"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/nodeutil"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/webcrypto"
 )
 
 //go:embed *.js
@@ -36,9 +38,9 @@ func Modules(hashes []js.Export, web js.Global) []js.Module {
 		}},
 		{name: "querystring", exports: []string{"decode", "encode", "escape", "parse", "stringify", "unescape"}},
 		{name: "string_decoder", exports: []string{"StringDecoder"}},
-		{name: "crypto", needs: append([]js.Export{{Name: "web", New: web.New}}, hashes...), exports: []string{
+		{name: "crypto", needs: slices.Concat([]js.Export{{Name: "web", New: web.New}}, hashes, webcrypto.Scrypt()), exports: []string{
 			"KeyObject", "createHash", "createHmac", "createPrivateKey", "createPublicKey", "createSecretKey", "getHashes", "getRandomValues",
-			"randomBytes", "randomInt", "randomUUID", "subtle", "timingSafeEqual", "webcrypto",
+			"randomBytes", "randomInt", "randomUUID", "scrypt", "scryptSync", "subtle", "timingSafeEqual", "webcrypto",
 		}},
 	}
 	modules := []js.Module{{Name: "stream/web", Exports: stream.Globals()}}

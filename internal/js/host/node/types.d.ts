@@ -152,6 +152,8 @@ declare module "crypto" {
 		readonly symmetricKeySize: number;
 		export(): Buffer;
 	}
+	/** N * r * p is at most 1,048,576. The defaults are 16384, 8 and 1, and a maxmem of 32 MiB. */
+	interface ScryptOptions { N?: number; r?: number; p?: number; cost?: number; blockSize?: number; parallelization?: number; maxmem?: number }
 	interface NodeCrypto {
 		KeyObject: typeof KeyObject;
 		createHash(algorithm: string): Hash;
@@ -168,6 +170,9 @@ declare module "crypto" {
 		randomInt(max: number): number;
 		randomInt(min: number, max: number): number;
 		randomUUID(): string;
+		scrypt(password: Data, salt: Data, keylen: number, callback: (error: Error | null, key: Buffer) => void): void;
+		scrypt(password: Data, salt: Data, keylen: number, options: ScryptOptions, callback: (error: Error | null, key: Buffer) => void): void;
+		scryptSync(password: Data, salt: Data, keylen: number, options?: ScryptOptions): Buffer;
 		readonly subtle: SubtleCrypto;
 		timingSafeEqual(a: ArrayBuffer | ArrayBufferView, b: ArrayBuffer | ArrayBufferView): boolean;
 		readonly webcrypto: Crypto;
@@ -178,6 +183,7 @@ declare module "crypto" {
 	export const createHash: NodeCrypto["createHash"], createHmac: NodeCrypto["createHmac"], createSecretKey: NodeCrypto["createSecretKey"];
 	export const createPrivateKey: NodeCrypto["createPrivateKey"], createPublicKey: NodeCrypto["createPublicKey"], getHashes: NodeCrypto["getHashes"];
 	export const getRandomValues: NodeCrypto["getRandomValues"], randomBytes: NodeCrypto["randomBytes"], randomInt: NodeCrypto["randomInt"];
+	export const scrypt: NodeCrypto["scrypt"], scryptSync: NodeCrypto["scryptSync"];
 	export const randomUUID: NodeCrypto["randomUUID"], subtle: SubtleCrypto, timingSafeEqual: NodeCrypto["timingSafeEqual"], webcrypto: Crypto;
 }
 declare module "node:crypto" {

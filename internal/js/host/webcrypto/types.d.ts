@@ -61,8 +61,10 @@ type DeriveAlgorithm = Pbkdf2Params | HkdfParams | EcdhParams;
 type ImportAlgorithm = AesName | "PBKDF2" | "HKDF" | "Ed25519" | { name: AesName | "PBKDF2" | "HKDF" | "Ed25519" } | HmacParams | RsaParams | EcParams;
 type SignAlgorithm = "HMAC" | "RSASSA-PKCS1-v1_5" | "Ed25519" | { name: "HMAC" | "RSASSA-PKCS1-v1_5" | "Ed25519" } | RsaPssParams | EcdsaParams;
 
-/** Every function returns a promise; bad arguments reject it. */
+/** Every function but timingSafeEqual returns a promise; bad arguments reject it. */
 interface SubtleCrypto {
+	/** Compares in constant time, as in Cloudflare Workers. Throws if the lengths differ. */
+	timingSafeEqual(a: BufferSource, b: BufferSource): boolean;
 	digest(algorithm: HashName, data: BufferSource): Promise<ArrayBuffer>;
 	sign(algorithm: SignAlgorithm, key: CryptoKey, data: BufferSource): Promise<ArrayBuffer>;
 	verify(algorithm: SignAlgorithm, key: CryptoKey, signature: BufferSource, data: BufferSource): Promise<boolean>;

@@ -52,6 +52,7 @@ func subtle() []js.Export {
 		operation("deriveKey", 5, deriveKey),
 		operation("wrapKey", 4, wrapKey),
 		operation("unwrapKey", 7, unwrapKey),
+		native.Function("timingSafeEqual", 2, timingSafeEqual),
 	}
 }
 

@@ -1,0 +1,127 @@
+package webcrypto
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/dop251/goja"
+	"golang.org/x/crypto/scrypt"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+// A derivation cannot be interrupted, so its parameters are bounded.
+const (
+	maxScryptCost   = 1 << 20 // N·r·p; allows every setting that OWASP recommends
+	maxScryptBlocks = 1 << 10 // r·p
+	maxScryptSalt   = 16 << 10
+	maxScryptKey    = 4 << 10
+	defaultMaxmem   = 32 << 20 // as in Node.js
+)
+
+// scryptMemory bounds the bytes that all running derivations use together. The largest one needs just over half.
+var scryptMemory = sync.OnceValue(func() *semaphore.Weighted { return semaphore.NewWeighted(256 << 20) })
+
+// Scrypt returns the functions behind scrypt and scryptSync of node:crypto. Both take password, salt, key length
+// and options, and throw on invalid arguments. The result is an ArrayBuffer, or for scrypt a promise of one.
+func Scrypt() []js.Export {
+	return []js.Export{
+		native.Function("scrypt", 4, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+			return js.Async(vm, readScrypt(vm, call).derive, result)
+		}),
+		native.Function("scryptSync", 4, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+			params, ctx := readScrypt(vm, call), vm.Context()
+			var key any
+			var err error
+			vm.Blocking(func() { key, err = params.derive(ctx) })
+			vm.Must(err)
+			return result(vm, key)
+		}),
+	}
+}
+
+type scryptParams struct {
+	password, salt []byte
+	n, r, p, size  int
+}
+
+func (s scryptParams) memory() int64 { return 128 * int64(s.r) * int64(s.n+s.p+2) }
+
+func (s scryptParams) derive(ctx context.Context) (any, error) {
+	if s.size == 0 {
+		return []byte{}, nil
+	}
+	if scryptMemory().Acquire(ctx, s.memory()) != nil {
+		return nil, context.Cause(ctx)
+	}
+	defer scryptMemory().Release(s.memory())
+	return queued(ctx, func() (any, error) { return scrypt.Key(s.password, s.salt, s.n, s.r, s.p, s.size) })
+}
+
+func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
+	reject := func(format string, args ...any) {
+		vm.Throw(&js.RangeError{Message: "scrypt: " + fmt.Sprintf(format, args...)})
+	}
+	data := func(name string, v goja.Value) []byte {
+		b, ok := vm.Bytes(v)
+		if !ok {
+			vm.ThrowType("scrypt: %s must be a string or bytes, got %s", name, native.TypeName(v))
+		}
+		return bytes.Clone(b)
+	}
+	integer := func(name string, v goja.Value, limit int64) int64 {
+		if !goja.IsNumber(v) {
+			vm.ThrowType("scrypt: %s must be a number, got %s", name, native.TypeName(v))
+		}
+		n := v.ToInteger()
+		if float64(n) != v.ToFloat() || n < 0 || n > limit {
+			reject("%s must be an integer from 0 to %d, got %s", name, limit, v)
+		}
+		return n
+	}
+	options, ok := call.Argument(3).(*goja.Object)
+	if !ok && !native.Missing(call.Argument(3)) {
+		vm.ThrowType("scrypt: expected an options object, got %s", native.TypeName(call.Argument(3)))
+	}
+	option := func(fallback, limit int64, names ...string) int64 {
+		n, seen := int64(0), false
+		for _, name := range names {
+			if options == nil || native.Missing(options.Get(name)) {
+				continue
+			}
+			if seen {
+				vm.ThrowType("scrypt: %s and %s are the same option: set only one", names[0], name)
+			}
+			n, seen = integer(name, options.Get(name), limit), true
+		}
+		if n == 0 { // means the default in Node.js
+			return fallback
+		}
+		return n
+	}
+	s := scryptParams{
+		password: data("password", call.Argument(0)),
+		salt:     data("salt", call.Argument(1)),
+		size:     int(integer("keylen", call.Argument(2), maxScryptKey)),
+		n:        int(option(16384, maxScryptCost, "N", "cost")),
+		r:        int(option(8, maxScryptBlocks, "r", "blockSize")),
+		p:        int(option(1, maxScryptBlocks, "p", "parallelization")),
+	}
+	switch maxmem, cost := option(defaultMaxmem, 1<<53, "maxmem"), int64(s.n)*int64(s.r*s.p); {
+	case s.n < 2 || s.n&(s.n-1) != 0:
+		reject("N must be a power of two above 1, got %d", s.n)
+	case len(s.salt) > maxScryptSalt:
+		reject("salt must have at most %d bytes, got %d", maxScryptSalt, len(s.salt))
+	case s.r*s.p > maxScryptBlocks:
+		reject("r * p must be at most %d, got %d", maxScryptBlocks, s.r*s.p)
+	case cost > maxScryptCost:
+		reject("N * r * p must be at most %d, got %d", maxScryptCost, cost)
+	case s.memory() > maxmem:
+		reject("these parameters need %d bytes, but maxmem is %d: raise maxmem", s.memory(), maxmem)
+	}
+	return s
+}
