@@ -109,7 +109,7 @@ declare namespace DGate {
 
 	/** A Worker-style default export, equivalent to requestHandler. */
 	interface Worker<Env = Record<string, string>> {
-		/** Handles a request. env contains the environment variables that the server allows. */
+		/** Handles a request. env contains the environment variables that the server allows, and the namespace's secrets. */
 		fetch(request: Request, env: Env, ctx: WorkerContext): MaybePromise<Response>;
 	}
 

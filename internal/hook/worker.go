@@ -9,6 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/secret"
 )
 
 // worker runs the method fetch(request, env, ctx) of a default export, the form
@@ -67,12 +68,30 @@ func (f *frame) workerAnswer(v goja.Value) error {
 	return nil
 }
 
-// environment is the argument env: what process.env holds.
+// environment is the argument env. It is process.env, which from then on inherits the namespace's secrets.
 func (c *vmCache) environment() goja.Value {
+	var env *goja.Object
 	if process, ok := c.rt.GlobalObject().Get("process").(*goja.Object); ok {
-		if env := process.Get("env"); env != nil {
-			return env
+		env, _ = process.Get("env").(*goja.Object)
+	}
+	if env == nil {
+		env = c.rt.NewObject()
+	}
+	secrets := c.vm.Value(secretsKey{}, func(vm *js.VM) any { return secret.Prototype(vm, c.hasEnv) }).(*goja.Object)
+	if env.Prototype() != secrets && env.SetPrototype(secrets) != nil { // the script has frozen it
+		frozen := env
+		env = c.rt.CreateObject(secrets)
+		for _, name := range frozen.Keys() {
+			_ = env.DefineDataProperty(name, frozen.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_TRUE) // a new object takes everything
 		}
 	}
-	return c.rt.NewObject()
+	return env
+}
+
+type secretsKey struct{}
+
+// hasEnv reports whether the running hook gets env. Others see no secrets in process.env, whatever the VM ran before.
+func (c *vmCache) hasEnv() bool {
+	f, ok := c.vm.Scope().(*frame)
+	return ok && f.Namespace() != "" && (f.hook == Scheduled || f.hook == RequestHandler && c.vm.Member(RequestHandler))
 }

@@ -19,9 +19,11 @@ type Source interface {
 	Secret(ctx context.Context, namespace, name string) (value string, ok bool, err error)
 }
 
-// Module returns the module.
+const moduleName = "dgate/secret"
+
+// Module returns the module. A nil src has no secrets.
 func Module(src Source) js.Module {
-	return js.Module{Name: "dgate/secret", Exports: []js.Export{
+	return js.Module{Name: moduleName, Exports: []js.Export{
 		native.Function("getSecret", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			return getSecret(vm, src, call.Argument(0))
 		}),
@@ -34,6 +36,9 @@ func getSecret(vm *js.VM, src Source, name goja.Value) goja.Value {
 		vm.ThrowType("getSecret: expected the name of a secret, a string, got %s", native.TypeName(name))
 	}
 	namespace, ctx := native.Namespace(vm, "getSecret"), vm.Context()
+	if src == nil {
+		return goja.Null()
+	}
 	var value string
 	var ok bool
 	var err error
