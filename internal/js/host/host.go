@@ -26,6 +26,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/state"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/urlpattern"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/util"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/webcrypto"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
@@ -78,6 +79,7 @@ func Globals(deps Deps) []js.Global {
 		blob.Globals(),
 		encoding.Globals(),
 		weburl.Globals(),
+		[]js.Global{urlpattern.Global()},
 		webcrypto.Globals(),
 	)
 }

@@ -1,0 +1,100 @@
+package urlpattern
+
+import (
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// group is a matching group. The library reports a group that did not take part in a match as empty, and omits some
+// empty ones, so the list comes from the pattern.
+type group struct {
+	name     string
+	optional bool // an empty match is undefined
+	source   string
+}
+
+// groupsOf lists the groups in a component of a normalized pattern. In a path, a slash is the prefix of the next group.
+func groupsOf(pattern string, path bool) []group {
+	var groups []group
+	unnamed, braces := 0, false
+	for i := 0; i < len(pattern); {
+		start, name := i, ""
+		switch pattern[i] {
+		case '\\':
+			i += 2
+			continue
+		case '{':
+			braces = true
+			i++
+			continue
+		case '}': // of fixed text
+			braces = false
+			_, i = modifier(pattern, i+1)
+			continue
+		case ':':
+			rest := pattern[i+1:]
+			name = rest[:len(rest)-len(strings.TrimLeftFunc(rest, inName))]
+			i = skipRegexp(pattern, i+1+len(name))
+		case '(':
+			i = skipRegexp(pattern, i)
+		case '*':
+			i++
+		default:
+			i++
+			continue
+		}
+		if name == "" {
+			name = strconv.Itoa(unnamed)
+			unnamed++
+		}
+		source := pattern[start:i]
+		affix := path && start > 0 && pattern[start-1] == '/'
+		if braces {
+			affix = pattern[start-1] != '{' || !strings.HasPrefix(pattern[i:], "}")
+			for ; i < len(pattern) && pattern[i] != '}'; i++ {
+				if pattern[i] == '\\' {
+					i++
+				}
+			}
+			i, braces = i+1, false
+		}
+		var m byte
+		m, i = modifier(pattern, i)
+		groups = append(groups, group{name, m == '?' || m == '*' && affix, source})
+	}
+	return groups
+}
+
+// inName reports whether r can be part of a group name, as the library sees it.
+func inName(r rune) bool {
+	return unicode.In(r, unicode.L, unicode.Nl, unicode.Nd, unicode.Mn, unicode.Mc, unicode.Pc, unicode.Other_ID_Start, unicode.Other_ID_Continue)
+}
+
+// modifier returns the modifier at i, or 0, and the index after it.
+func modifier(pattern string, i int) (byte, int) {
+	if i < len(pattern) && strings.IndexByte("?*+", pattern[i]) >= 0 {
+		return pattern[i], i + 1
+	}
+	return 0, i
+}
+
+// skipRegexp returns the index after the parenthesized expression at i, if there is one.
+func skipRegexp(pattern string, i int) int {
+	if !strings.HasPrefix(pattern[i:], "(") {
+		return i
+	}
+	for depth := 0; i < len(pattern); i++ {
+		switch pattern[i] {
+		case '\\':
+			i++
+		case '(':
+			depth++
+		case ')':
+			if depth--; depth == 0 {
+				return i + 1
+			}
+		}
+	}
+	return len(pattern)
+}

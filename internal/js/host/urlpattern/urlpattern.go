@@ -1,0 +1,153 @@
+// Package urlpattern is the global URLPattern, on github.com/dunglas/go-urlpattern. The class is written in
+// JavaScript, which a VM runs on first use.
+package urlpattern
+
+import (
+	_ "embed" // for the source
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+
+	"github.com/dop251/goja"
+	spec "github.com/dunglas/go-urlpattern"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+// Neither compiling nor matching can be interrupted, and the URL parser is quadratic in places.
+const (
+	maxPattern = 4 << 10
+	maxInput   = 16 << 10
+)
+
+//go:embed urlpattern.js
+var source string
+
+var script = native.NewScript("URLPattern", source, native.Needs(
+	native.Function("compile", 3, compile),
+	native.Function("test", 3, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+		_, result := match(vm, call)
+		return vm.Runtime().ToValue(result != nil)
+	}),
+	native.Function("exec", 3, exec),
+))
+
+// Global returns the class.
+func Global() js.Global { return script.Exports("URLPattern")[0] }
+
+// components are the parts of a URL. All arrays of this package have this order.
+var components = [...]string{"protocol", "username", "password", "hostname", "port", "pathname", "search", "hash"}
+
+// pattern is a compiled pattern. Its properties are the normalized components and hasRegExpGroups.
+type pattern struct {
+	native.Opaque
+	vm     *js.VM
+	spec   *spec.URLPattern
+	texts  [len(components)]string
+	groups [len(components)][]group
+}
+
+// Get implements [goja.DynamicObject].
+func (p *pattern) Get(key string) goja.Value {
+	for i, name := range components {
+		if key == name {
+			return p.vm.Runtime().ToValue(p.texts[i])
+		}
+	}
+	if key == "hasRegExpGroups" {
+		return p.vm.Runtime().ToValue(p.spec.HasRegexpGroups())
+	}
+	return nil
+}
+
+// setOperation finds -- and && in a character class, which Go's regexp would take literally.
+var setOperation = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:\\.|[^\\])*\[(?:\\.|[^\\\]]|\[(?:\\.|[^\\\]])*\])*(?:--|&&)`)
+})
+
+// compile is compile(input, base, ignoreCase).
+func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
+	options := &spec.Options{IgnoreCase: call.Argument(2).ToBoolean()}
+	var u *spec.URLPattern
+	var err error
+	if init, ok := call.Argument(0).(*goja.Object); ok {
+		u, err = readInit(vm, init, maxPattern).New(options)
+	} else {
+		u, err = spec.New(text(vm, "the pattern", call.Argument(0), maxPattern), text(vm, "baseURL", call.Argument(1), maxInput), options)
+	}
+	if err != nil {
+		reason := err.Error()
+		if strings.Contains(reason, "&urlpattern.") { // a dump of the library's state
+			reason = `check its brackets and group names, and escape a literal ":", "(" or "{" with a backslash`
+		}
+		vm.ThrowType("URLPattern: invalid pattern %s: %s", vm.Inspect(call.Argument(0)), reason)
+	}
+	p := &pattern{vm: vm, spec: u, texts: [...]string{u.Protocol(), u.Username(), u.Password(), u.Hostname(), u.Port(), u.Pathname(), u.Search(), u.Hash()}}
+	for i, name := range components {
+		p.groups[i] = groupsOf(p.texts[i], name == "pathname")
+		for _, g := range p.groups[i] {
+			if setOperation().MatchString(g.source) {
+				vm.ThrowType("URLPattern: %s: the set operations -- and && are not supported: list the characters in %s", name, g.source)
+			}
+		}
+	}
+	return vm.Runtime().NewDynamicObject(p)
+}
+
+// match takes the arguments pattern, input and base. The result is nil if the input does not match.
+func match(vm *js.VM, call goja.FunctionCall) (*pattern, *spec.URLPatternResult) {
+	p, _ := native.Data[*pattern](call.Argument(0))
+	if init, ok := call.Argument(1).(*goja.Object); ok {
+		return p, p.spec.ExecInit(readInit(vm, init, maxInput))
+	}
+	return p, p.spec.Exec(text(vm, "the URL", call.Argument(1), maxInput), text(vm, "baseURL", call.Argument(2), maxInput))
+}
+
+// exec returns the components of a match, or null.
+func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
+	p, r := match(vm, call)
+	if r == nil {
+		return goja.Null()
+	}
+	rt := vm.Runtime()
+	result := rt.NewObject()
+	for i, c := range [...]spec.URLPatternComponentResult{r.Protocol, r.Username, r.Password, r.Hostname, r.Port, r.Pathname, r.Search, r.Hash} {
+		component, groups := rt.NewObject(), rt.NewObject()
+		for _, g := range p.groups[i] {
+			v := goja.Undefined()
+			if s := c.Groups[g.name]; s != "" || !g.optional {
+				v = rt.ToValue(s)
+			}
+			vm.Must(groups.DefineDataProperty(g.name, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE))
+		}
+		native.Set(vm, component, "input", rt.ToValue(c.Input))
+		native.Set(vm, component, "groups", groups)
+		native.Set(vm, result, components[i], component)
+	}
+	return result
+}
+
+func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
+	field := func(name string, limit int) *string {
+		if v := obj.Get(name); !native.Missing(v) {
+			return new(text(vm, name, v, limit))
+		}
+		return nil
+	}
+	init := &spec.URLPatternInit{BaseURL: field("baseURL", maxInput)}
+	for i, to := range [...]**string{&init.Protocol, &init.Username, &init.Password, &init.Hostname, &init.Port, &init.Pathname, &init.Search, &init.Hash} {
+		*to = field(components[i], limit)
+	}
+	return init
+}
+
+// text throws if v is too long. Reporting "no match" instead would let a long URL pass a deny list.
+func text(vm *js.VM, what string, v goja.Value, limit int) string {
+	s := native.Text(v)
+	if len(s) > limit {
+		vm.Throw(&js.RangeError{Message: fmt.Sprintf("URLPattern: %s must have at most %d bytes, got %d", what, limit, len(s))})
+	}
+	return s
+}
