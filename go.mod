@@ -57,6 +57,7 @@ require (
 )
 
 require (
+	github.com/andybalholm/cascadia v1.3.5
 	github.com/getkin/kin-openapi v0.154.0
 	pgregory.net/rapid v1.3.0
 )
@@ -102,7 +103,7 @@ require (
 	github.com/dgraph-io/badger/v2 v2.2007.4 // indirect
 	github.com/dgraph-io/ristretto v0.2.0 // indirect
 	github.com/dgryski/go-farm v0.0.0-20240924180020-3414d57e47da // indirect
-	github.com/dunglas/go-urlpattern v1.0.0 // indirect
+	github.com/dunglas/go-urlpattern v1.0.0
 	github.com/dunglas/httpsfv v1.1.1
 	github.com/fatih/color v1.19.0 // indirect
 	github.com/felixge/httpsnoop v1.1.0 // indirect

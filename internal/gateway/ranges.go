@@ -12,7 +12,7 @@ import (
 )
 
 // bodyNames are the names by which a responseModifier gets at a body, such as readBody.
-var bodyNames = regexp.MustCompile(`\b(?:\w*Body|\w*Json|body|Response)\b`)
+var bodyNames = regexp.MustCompile(`\b(?:\w*Body|\w*Json|body|Response|HTMLRewriter)\b`)
 
 // waitsUntil tells whether a program may leave something to be done after its hooks have ended.
 func waitsUntil(modules []*resource.Module) bool {

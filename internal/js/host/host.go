@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/encoding"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/htmlrewriter"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/limit"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/node"
@@ -79,7 +80,7 @@ func Globals(deps Deps) []js.Global {
 		blob.Globals(),
 		encoding.Globals(),
 		weburl.Globals(),
-		[]js.Global{urlpattern.Global()},
+		[]js.Global{urlpattern.Global(), htmlrewriter.Global()},
 		webcrypto.Globals(),
 	)
 }

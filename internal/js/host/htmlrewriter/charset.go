@@ -1,0 +1,54 @@
+package htmlrewriter
+
+import (
+	"fmt"
+	"mime"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/htmlindex"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+// charset converts between a document's encoding and the strings of scripts. The zero value is UTF-8.
+type charset struct{ legacy encoding.Encoding }
+
+func charsetOf(contentType string) (charset, error) {
+	_, params, _ := mime.ParseMediaType(contentType) // a malformed type has no charset
+	label := params["charset"]
+	if label == "" {
+		return charset{}, nil
+	}
+	e, err := htmlindex.Get(label)
+	if err != nil {
+		return charset{}, fmt.Errorf("the Content-Type has the unknown charset %q", label)
+	}
+	switch name, _ := htmlindex.Name(e); {
+	case name == "utf-8":
+		return charset{}, nil
+	case strings.HasPrefix(name, "utf-16"), name == "iso-2022-jp", name == "replacement":
+		return charset{}, fmt.Errorf("the charset %q is not supported, because it is not compatible with ASCII", label)
+	}
+	return charset{e}, nil
+}
+
+func (c charset) decode(s string) string {
+	switch {
+	case c.legacy == nil && utf8.ValidString(s):
+		return s
+	case c.legacy == nil:
+		return native.UTF8([]byte(s))
+	}
+	s, _ = c.legacy.NewDecoder().String(s) // it replaces what it cannot decode
+	return s
+}
+
+// encode writes characters that the encoding lacks as character references.
+func (c charset) encode(s string) string {
+	if c.legacy != nil {
+		s, _ = encoding.HTMLEscapeUnsupported(c.legacy.NewEncoder()).String(s) // so it cannot fail
+	}
+	return s
+}

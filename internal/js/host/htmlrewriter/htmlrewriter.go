@@ -1,0 +1,189 @@
+// Package htmlrewriter is the global HTMLRewriter, with the API of Cloudflare Workers. Package markup does the
+// rewriting, this one calls the handlers, and a class in JavaScript connects the streams and awaits promises.
+package htmlrewriter
+
+import (
+	_ "embed" // for the source
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/htmlrewriter/markup"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+//go:embed htmlrewriter.js
+var source string
+
+var script = native.NewScript("HTMLRewriter", source, native.Needs(
+	native.Function("rule", 2, newRule),
+	native.Function("open", 3, open),
+	native.Function("write", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+		data, ok := vm.Bytes(call.Argument(1))
+		if !ok {
+			vm.ThrowType("HTMLRewriter: expected bytes or a string as a chunk of the body, got %s", native.TypeName(call.Argument(1)))
+		}
+		s := sessionOf(call)
+		s.doc.Write(data)
+		s.fresh = true
+		return goja.Undefined()
+	}),
+	native.Function("close", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value {
+		s := sessionOf(call)
+		s.doc.Close()
+		s.fresh = true
+		return goja.Undefined()
+	}),
+	native.Function("run", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value { return sessionOf(call).run() }),
+	native.Function("take", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+		if out := sessionOf(call).doc.Take(); len(out) > 0 {
+			return native.Uint8Array(vm, out)
+		}
+		return goja.Undefined()
+	}),
+))
+
+// Global returns the class.
+func Global() js.Global { return script.Exports("HTMLRewriter")[0] }
+
+// maxRules bounds the calls of on and onDocument, as each element is tested against every selector.
+const maxRules = 1000
+
+// rule is one call of on or onDocument.
+type rule struct {
+	native.Opaque
+	markup.Rule
+	this     goja.Value
+	handlers map[markup.Kind]goja.Callable
+}
+
+// newRule is rule(handlers, selector). Document handlers have no selector.
+func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
+	what, names := "HTMLRewriter.onDocument", map[markup.Kind]string{markup.Text: "text", markup.Comment: "comments"}
+	r := &rule{this: call.Argument(0), handlers: map[markup.Kind]goja.Callable{}}
+	if selector := call.Argument(1); goja.IsUndefined(selector) {
+		names[markup.Doctype], names[markup.End] = "doctype", "end"
+	} else {
+		what, names[markup.Element] = "HTMLRewriter.on", "element"
+		var err error
+		if r.Selector, err = markup.ParseSelector(selector.String()); err != nil {
+			vm.ThrowType("%s: %v", what, err)
+		}
+	}
+	obj, ok := r.this.(*goja.Object)
+	if _, isFunction := goja.AssertFunction(r.this); !ok || isFunction {
+		vm.ThrowType("%s: expected an object with handlers, such as { text(chunk) {} }, got %s", what, native.TypeName(r.this))
+	}
+	for kind := markup.Element; kind <= markup.End; kind <<= 1 {
+		if name := names[kind]; name != "" {
+			if v := obj.Get(name); !native.Missing(v) {
+				r.handlers[kind] = native.Callback(vm, what+": "+name, v)
+				r.Kinds |= kind
+			}
+		}
+	}
+	return vm.Runtime().NewDynamicObject(r)
+}
+
+// session is the rewriting of one document.
+type session struct {
+	native.Opaque
+	vm      *js.VM
+	classes *classes
+	charset charset
+	rules   []*rule
+	read    goja.Callable // read(content, fill) passes the text of a stream or Response to fill, and returns a promise
+	doc     *markup.Rewriter
+	fresh   bool // there is new input
+
+	unit    *markup.Unit // that handlers may change; nil if none
+	object  goja.Value   // the same for scripts
+	called  int          // how many of its handlers have been called
+	reading []goja.Value // promises of content that was inserted
+}
+
+func sessionOf(call goja.FunctionCall) *session {
+	s, _ := native.Data[*session](call.Argument(0))
+	return s
+}
+
+// open is open(rules, contentType, read).
+func open(vm *js.VM, call goja.FunctionCall) goja.Value {
+	s := &session{vm: vm, classes: classesOf(vm), read: native.Callback(vm, "read", call.Argument(2))}
+	var err error
+	if s.charset, err = charsetOf(native.Text(call.Argument(1))); err != nil {
+		vm.ThrowType("HTMLRewriter.transform: %v", err)
+	}
+	var rules []markup.Rule
+	vm.Runtime().ForOf(call.Argument(0), func(v goja.Value) bool {
+		r, _ := native.Data[*rule](v)
+		s.rules, rules = append(s.rules, r), append(rules, r.Rule)
+		return true
+	})
+	if len(rules) > maxRules {
+		vm.ThrowType("HTMLRewriter.transform: on and onDocument may be called at most %d times, got %d", maxRules, len(rules))
+	}
+	s.doc = markup.New(rules, vm.Limits().Body, s.charset.decode)
+	return vm.Runtime().NewDynamicObject(s)
+}
+
+// run calls handlers until it has to pause. It returns a promise to wait for, or why it has paused: "input", "output"
+// or "done".
+func (s *session) run() goja.Value {
+	for {
+		if handler, this := s.nextHandler(); handler != nil {
+			if result, ok := native.Invoke(handler, this, s.object).(*goja.Object); ok && native.Truthy(result.Get("then")) {
+				return result
+			}
+			continue
+		}
+		if len(s.reading) > 0 {
+			promise := s.reading[0]
+			s.reading = s.reading[1:]
+			return promise
+		}
+		s.advance()
+		switch {
+		case s.unit != nil:
+		case s.doc.Done():
+			return s.vm.Runtime().ToValue("done")
+		case s.doc.Hungry():
+			return s.vm.Runtime().ToValue("input")
+		default:
+			return s.vm.Runtime().ToValue("output")
+		}
+	}
+}
+
+func (s *session) nextHandler() (handler goja.Callable, this goja.Value) {
+	if s.unit == nil {
+		return nil, nil
+	}
+	i := s.called
+	s.called++
+	if s.unit.Kind == markup.EndTag {
+		if list, _ := s.unit.OnEndTag.([]goja.Callable); i < len(list) {
+			return list[i], goja.Undefined()
+		}
+	} else if i < len(s.unit.Rules) {
+		r := s.rules[s.unit.Rules[i]]
+		return r.handlers[s.unit.Kind], r.this
+	}
+	return nil, nil
+}
+
+// advance moves to the next unit. Scanning a large token is work like decoding, which does not count as computing.
+func (s *session) advance() {
+	size := 0
+	if s.fresh {
+		size, s.fresh = s.doc.Buffered(), false
+	}
+	var err error
+	s.vm.Work(size, func() { s.unit, err = s.doc.Next() })
+	if err != nil {
+		s.vm.Throw(&js.LimitError{Kind: js.Body, Message: "HTMLRewriter: " + err.Error()})
+	}
+	if s.called = 0; s.unit != nil {
+		s.object = s.classes.object(s)
+	}
+}

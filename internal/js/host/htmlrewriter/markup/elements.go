@@ -1,0 +1,77 @@
+package markup
+
+import (
+	"strings"
+	"sync"
+)
+
+// The URIs of namespaces.
+const (
+	htmlNS   = "http://www.w3.org/1999/xhtml"
+	svgNS    = "http://www.w3.org/2000/svg"
+	mathMLNS = "http://www.w3.org/1998/Math/MathML"
+)
+
+// traits is what the HTML standard says about an element's name.
+type traits struct {
+	void, rawText bool
+	breaksOut     bool            // its start tag ends SVG and MathML
+	endedBy       map[string]bool // start tags that imply its end tag
+}
+
+var traitsByName = sync.OnceValue(func() map[string]traits {
+	all := map[string]traits{}
+	each := func(names string, set func(*traits)) {
+		for name := range strings.FieldsSeq(names) {
+			t := all[name]
+			set(&t)
+			all[name] = t
+		}
+	}
+	each("area base basefont bgsound br col embed frame hr img input keygen link meta param source track wbr", func(t *traits) { t.void = true })
+	each("iframe noembed noframes noscript plaintext script style textarea title xmp", func(t *traits) { t.rawText = true })
+	each("b big blockquote body br center code dd div dl dt em embed h1 h2 h3 h4 h5 h6 head hr i img li listing menu meta nobr ol p pre "+
+		"ruby s small span strong strike sub sup table tt u ul var", func(t *traits) { t.breaksOut = true })
+	const sections = "tbody tfoot thead"
+	for names, starts := range map[string]string{
+		"p": "address article aside blockquote center dd details dialog dir div dl dt fieldset figcaption figure footer form h1 h2 h3 h4 h5 h6 " +
+			"header hgroup hr li listing main menu nav ol p plaintext pre search section summary table ul xmp td th tr " + sections,
+		"head":             "body",
+		"li":               "li",
+		"dd dt":            "dd dt",
+		"rp rt":            "rp rt",
+		"option":           "option optgroup hr",
+		"optgroup":         "optgroup hr",
+		"td th":            "td th tr " + sections,
+		"tr":               "tr " + sections,
+		"caption colgroup": "colgroup td th tr " + sections,
+		sections:           sections,
+	} {
+		set := map[string]bool{}
+		for name := range strings.FieldsSeq(starts) {
+			set[name] = true
+		}
+		each(names, func(t *traits) { t.endedBy = set })
+	}
+	return all
+})
+
+// contentNamespace returns the namespace of an element's children, other than svg and math.
+func contentNamespace(u *Unit) string {
+	switch u.Namespace {
+	case svgNS:
+		if u.Name == "foreignobject" || u.Name == "desc" || u.Name == "title" {
+			return htmlNS
+		}
+	case mathMLNS:
+		switch u.Name {
+		case "mi", "mo", "mn", "ms", "mtext":
+			return htmlNS
+		case "annotation-xml":
+			if v, _ := u.Attribute("encoding"); lower(v) == "text/html" || lower(v) == "application/xhtml+xml" {
+				return htmlNS
+			}
+		}
+	}
+	return u.Namespace
+}

@@ -1,0 +1,98 @@
+package markup
+
+import (
+	"math/big"
+	"slices"
+
+	"golang.org/x/net/html"
+)
+
+// matches is what selectors know about an open element. Bits stand for the steps of all rules, in order.
+type matches struct {
+	own      *big.Int // steps that the element matches
+	within   *big.Int // steps that it or an ancestor matches
+	text     []int    // rules that ask for text inside it
+	comments []int
+	children int
+	ofType   map[string]int
+}
+
+// match tests a new child of parent against all rules, each step once. It sets u.Rules.
+func (r *Rewriter) match(u *Unit, parent *matches) matches {
+	e := &r.subject
+	parent.children++
+	e.child, e.node.Type, e.node.Data, e.node.Attr = parent.children, html.ElementNode, u.Name, e.node.Attr[:0]
+	if r.ofType {
+		if parent.ofType == nil {
+			parent.ofType = map[string]int{}
+		}
+		parent.ofType[u.Name]++
+		e.childOfType = parent.ofType[u.Name]
+	}
+	r.describe(u)
+	m := matches{own: r.none, within: parent.within, text: parent.text, comments: parent.comments}
+	bit := -1
+	for i, rule := range r.rules {
+		if rule.Selector == nil {
+			continue
+		}
+		matched := false
+		for _, s := range rule.Selector.steps {
+			bit++
+			switch {
+			case s.combinator == '>' && parent.own.Bit(bit-1) == 0, s.combinator == ' ' && parent.within.Bit(bit-1) == 0, !s.test(e):
+			case s.last:
+				matched = true
+			default:
+				if m.own == r.none {
+					m.own = new(big.Int)
+				}
+				m.own.SetBit(m.own, bit, 1)
+			}
+		}
+		if !matched {
+			continue
+		}
+		if rule.Kinds&Element != 0 {
+			u.Rules = append(u.Rules, i)
+		}
+		if rule.Kinds&Text != 0 {
+			m.text = with(m.text, i)
+		}
+		if rule.Kinds&Comment != 0 {
+			m.comments = with(m.comments, i)
+		}
+	}
+	if m.own != r.none {
+		m.within = new(big.Int).Or(m.within, m.own)
+	}
+	return m
+}
+
+// describe gives the subject the attributes of u. Of duplicates, only the first counts.
+func (r *Rewriter) describe(u *Unit) {
+	const few = 16
+	node, attributes := &r.subject.node, u.Attributes()
+	var seen map[string]bool
+	if len(attributes) > few {
+		seen = make(map[string]bool, len(attributes))
+	}
+	for _, a := range attributes {
+		if seen[a.Name] || seen == nil && slices.ContainsFunc(node.Attr, func(b html.Attribute) bool { return b.Key == a.Name }) {
+			continue
+		}
+		if seen != nil {
+			seen[a.Name] = true
+		}
+		node.Attr = append(node.Attr, html.Attribute{Key: a.Name, Val: r.decode(a.Value)})
+	}
+}
+
+// with returns a sorted list that has i, without changing list.
+func with(list []int, i int) []int {
+	at, found := slices.BinarySearch(list, i)
+	if found {
+		return list
+	}
+	return slices.Insert(slices.Clip(list), at, i)
+}

@@ -1,0 +1,260 @@
+// Package markup rewrites HTML as it streams by. It builds no tree and knows nothing of scripts: the caller writes
+// input, changes the units that its rules ask for, and takes the output. Everything else is copied byte for byte, and
+// neither the units nor the output depend on how the input is split.
+package markup
+
+import (
+	"fmt"
+	"math/big"
+	"slices"
+
+	"golang.org/x/net/html"
+	"golang.org/x/net/html/atom"
+)
+
+const (
+	maxDepth  = 16384    // of open elements
+	chunkSize = 32 << 10 // of output, at which Next pauses
+)
+
+// Rule asks for units of some kinds: of the elements that Selector matches, or of the whole document if it is nil.
+type Rule struct {
+	Selector *Selector
+	Kinds    Kind
+}
+
+// Rewriter rewrites one document, in an encoding that is compatible with ASCII.
+type Rewriter struct {
+	rules   []Rule
+	decode  func(string) string
+	ofType  bool
+	none    *big.Int
+	subject subject
+
+	in      scanner
+	token   token // read, but waiting for elements to close
+	textEnd bool  // the Last unit of a text comes next
+	current *Unit
+	hungry  bool
+	ended   bool
+
+	stack  []frame        // the document, then the open elements
+	open   map[string]int // how many have each name
+	hidden int            // how many drop their content
+	out    []byte
+}
+
+// frame is an open element.
+type frame struct {
+	matches
+	name, namespace, inside string // inside is the namespace of its content
+	start                   *Unit  // nil if no rule asked for it
+}
+
+// New returns a rewriter. No token may be larger than limit bytes. decode converts attribute values to UTF-8 for
+// selectors.
+func New(rules []Rule, limit int64, decode func(string) string) *Rewriter {
+	r := &Rewriter{rules: rules, decode: decode, none: new(big.Int), in: scanner{limit: limit}, open: map[string]int{}, hungry: true}
+	r.ofType = slices.ContainsFunc(rules, func(rule Rule) bool { return rule.Selector != nil && rule.Selector.ofType })
+	document := matches{own: r.none, within: r.none, text: r.documentRules(Text), comments: r.documentRules(Comment)}
+	r.stack = []frame{{matches: document, namespace: htmlNS, inside: htmlNS}}
+	return r
+}
+
+func (r *Rewriter) documentRules(kind Kind) (list []int) {
+	for i, rule := range r.rules {
+		if rule.Selector == nil && rule.Kinds&kind != 0 {
+			list = append(list, i)
+		}
+	}
+	return list
+}
+
+// Hungry reports whether Next needs a Write or Close to go on.
+func (r *Rewriter) Hungry() bool { return r.hungry }
+
+// Done reports whether all output has been produced.
+func (r *Rewriter) Done() bool { return r.ended && r.current == nil }
+
+// Buffered returns the number of input bytes that wait to be scanned.
+func (r *Rewriter) Buffered() int { return len(r.in.buf) - r.in.pos }
+
+// Write adds a copy of p to the input. The rewriter must be hungry.
+func (r *Rewriter) Write(p []byte) {
+	r.in.write(p)
+	r.hungry = false
+}
+
+// Close ends the input. The rewriter must be hungry.
+func (r *Rewriter) Close() { r.in.eof, r.hungry = true, false }
+
+// Take returns the output since the last call.
+func (r *Rewriter) Take() []byte {
+	out := r.out
+	r.out = nil
+	return out
+}
+
+// Next writes out the previous unit and returns the next one. It returns nil if the rewriter is hungry or done, or
+// has output that must be taken first.
+func (r *Rewriter) Next() (*Unit, error) {
+	if r.current != nil {
+		r.commit(r.current)
+		r.current = nil
+	}
+	for !r.hungry && !r.ended && len(r.out) < chunkSize {
+		u, err := r.step()
+		switch {
+		case err != nil:
+			return nil, err
+		case u == nil:
+		case len(u.Rules) > 0 || u.OnEndTag != nil:
+			r.current = u
+			return u, nil
+		default:
+			r.commit(u)
+		}
+	}
+	return nil, nil //nolint:nilnil // nil is no unit
+}
+
+func (r *Rewriter) top() *frame { return &r.stack[len(r.stack)-1] }
+
+// step consumes a token or closes an element. It returns nil for what it has copied to the output itself.
+func (r *Rewriter) step() (u *Unit, err error) {
+	top := r.top()
+	if r.textEnd {
+		r.textEnd = false
+		return &Unit{Kind: Text, Rules: top.text, Last: true}, nil
+	}
+	t := r.token
+	if r.token = (token{}); t.raw == nil {
+		if t, err = r.in.next(top.namespace != htmlNS); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case t.raw == nil && !r.in.eof:
+		r.hungry = true
+	case t.raw == nil && len(r.stack) > 1:
+		u = r.pop(nil)
+	case t.raw == nil:
+		r.ended, u = true, &Unit{Kind: End, Rules: r.documentRules(End)}
+	case t.kind == html.StartTagToken || t.kind == html.SelfClosingTagToken:
+		return r.startTag(t)
+	case t.kind == html.EndTagToken:
+		u = r.endTag(t)
+	case t.kind == html.TextToken && len(top.text) > 0:
+		r.textEnd, u = true, &Unit{Kind: Text, Rules: top.text, raw: t.raw}
+	case t.kind == html.CommentToken && string(t.raw) != "</>":
+		u = &Unit{Kind: Comment, Rules: top.comments, raw: t.raw}
+	case t.kind == html.DoctypeToken:
+		u = &Unit{Kind: Doctype, Rules: r.documentRules(Doctype), raw: t.raw}
+	default:
+		r.emit(t.raw)
+	}
+	return u, nil
+}
+
+func (r *Rewriter) startTag(t token) (*Unit, error) {
+	name, top := lower(atom.String(tagName(t.raw))), r.top()
+	known := traitsByName()[name]
+	if top.inside != htmlNS && known.breaksOut || top.namespace == htmlNS && traitsByName()[top.name].endedBy[name] {
+		r.token = t
+		return r.pop(nil), nil
+	}
+	u := &Unit{Kind: Element, Name: name, Namespace: top.inside, SelfClosing: t.kind == html.SelfClosingTagToken, raw: t.raw}
+	switch {
+	case name == "svg" && (top.inside == htmlNS || top.name == "annotation-xml"):
+		u.Namespace = svgNS
+	case name == "math" && top.inside == htmlNS:
+		u.Namespace = mathMLNS
+	}
+	isHTML := u.Namespace == htmlNS
+	u.Void = isHTML && known.void || !isHTML && u.SelfClosing
+	r.in.started(name, isHTML && known.rawText)
+	m := r.match(u, &top.matches)
+	if u.Void {
+		return u, nil
+	}
+	if len(r.stack) > maxDepth {
+		return nil, fmt.Errorf("more than %d elements are open at once", maxDepth)
+	}
+	r.stack = append(r.stack, frame{matches: m, name: name, namespace: u.Namespace, inside: contentNamespace(u)})
+	r.open[name]++
+	return u, nil
+}
+
+func (r *Rewriter) endTag(t token) *Unit {
+	switch name := lower(atom.String(tagName(t.raw))); {
+	case r.open[name] == 0:
+		r.emit(t.raw)
+		return nil
+	case r.top().name != name:
+		r.token = t
+		return r.pop(nil)
+	}
+	return r.pop(t.raw)
+}
+
+// pop closes the innermost element. raw is its end tag, or nil if that is implied.
+func (r *Rewriter) pop(raw []byte) *Unit {
+	name, start := r.top().name, r.top().start
+	*r.top() = frame{}
+	r.stack = r.stack[:len(r.stack)-1]
+	if r.open[name]--; r.open[name] == 0 {
+		delete(r.open, name)
+	}
+	if start == nil {
+		r.emit(raw)
+		return nil
+	}
+	if start.emptied {
+		r.hidden--
+	}
+	return &Unit{
+		Kind: EndTag, Name: start.Name, Removed: start.Removed, OnEndTag: start.OnEndTag,
+		raw: raw, newName: start.newName, changed: start.newName != "", before: start.appended, after: start.after,
+	}
+}
+
+// commit writes a unit with its changes.
+func (r *Rewriter) commit(u *Unit) {
+	r.insert(u.before...)
+	r.emit(u.markup())
+	if u.replacement != nil {
+		r.insert(u.replacement)
+	}
+	if u.Kind == End {
+		r.insert(u.appended...)
+	}
+	if u.Kind != Element || u.Void {
+		slices.Reverse(u.after)
+		r.insert(u.after...)
+		return
+	}
+	slices.Reverse(u.prepend)
+	r.insert(u.prepend...)
+	if len(u.Rules) > 0 {
+		u.raw, u.attributes, u.tail, u.before, u.prepend, u.replacement = nil, nil, "", nil, nil, nil
+		r.top().start = u
+	}
+	if u.emptied {
+		r.hidden++
+	}
+}
+
+func (r *Rewriter) emit(p []byte) {
+	if r.hidden == 0 {
+		r.out = append(r.out, p...)
+	}
+}
+
+func (r *Rewriter) insert(list ...*Content) {
+	if r.hidden > 0 {
+		return
+	}
+	for _, c := range list {
+		r.out = append(r.out, c.HTML...)
+	}
+}

@@ -1,0 +1,210 @@
+package markup
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/andybalholm/cascadia"
+	"golang.org/x/net/html"
+)
+
+// maxSelector is the length of the longest selector, in bytes.
+const maxSelector = 4 << 10
+
+// Selector is a list of CSS selectors that can be decided at an element's start tag.
+//
+// Cascadia parses and matches types, classes, IDs and attributes. For combinators and positions it would need the
+// tree, and time that grows with its size, so those are tracked while elements open and close.
+type Selector struct {
+	steps  []step
+	ofType bool // it needs positions among siblings of the same type
+}
+
+// step is a compound selector, such as a.b:first-child.
+type step struct {
+	combinator byte // to the previous step: ' ' or '>', or 0 for the first
+	last       bool
+	test       test
+}
+
+// subject is an element that is being matched.
+type subject struct {
+	node               html.Node
+	child, childOfType int // positions, from 1
+}
+
+type test func(*subject) bool
+
+// ParseSelector parses a selector list.
+func ParseSelector(text string) (*Selector, error) {
+	if len(text) > maxSelector {
+		return nil, fmt.Errorf("the selector must have at most %d bytes, got %d", maxSelector, len(text))
+	}
+	s := new(Selector)
+	for _, complexSelector := range split(text, ",") {
+		if err := s.addComplex(strings.Trim(complexSelector, space)); err != nil {
+			return nil, fmt.Errorf("invalid selector %q: %w", text, err)
+		}
+	}
+	return s, nil
+}
+
+func (s *Selector) addComplex(text string) error {
+	var combinator byte
+	for {
+		end := find(text, space+">+~")
+		t, err := s.compound(text[:end])
+		if err != nil {
+			return err
+		}
+		s.steps = append(s.steps, step{combinator: combinator, last: end == len(text), test: t})
+		if end == len(text) {
+			return nil
+		}
+		combinator, text = ' ', strings.TrimLeft(text[end:], space)
+		if rest, ok := strings.CutPrefix(text, ">"); ok {
+			combinator, text = '>', strings.TrimLeft(rest, space)
+		} else if strings.IndexAny(text, "+~") == 0 {
+			return fmt.Errorf("the combinator %c is not supported", text[0])
+		}
+	}
+}
+
+func (s *Selector) compound(text string) (test, error) {
+	if text == "" {
+		return nil, errors.New("expected a type, class, ID, attribute or pseudo-class")
+	}
+	var tests []test
+	for text != "" {
+		end := 1 + find(text[1:], ":.#[")
+		if text[0] == '[' || text[0] == '\\' {
+			end = span(text)
+			end += find(text[end:], ":.#[")
+		}
+		t, err := s.simple(text[:end])
+		if err != nil {
+			return nil, err
+		}
+		tests, text = append(tests, t), text[end:]
+	}
+	return func(e *subject) bool { return !slices.ContainsFunc(tests, func(t test) bool { return !t(e) }) }, nil
+}
+
+// caseSensitive is the flag s of an attribute selector, which is the default and which cascadia does not know.
+var caseSensitive = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(["']\s*|[^=\s]\s+)[sS]\s*\]$`) })
+
+func (s *Selector) simple(text string) (test, error) {
+	if text[0] != ':' {
+		sel, err := cascadia.Parse(caseSensitive().ReplaceAllString(text, "$1]"))
+		if err != nil {
+			return nil, err
+		}
+		return func(e *subject) bool { return sel.Match(&e.node) }, nil
+	}
+	name, argument, hasArgument := strings.Cut(text, "(")
+	argument, closed := strings.CutSuffix(argument, ")")
+	switch name = lower(name); {
+	case hasArgument && !closed:
+		return nil, fmt.Errorf("%s lacks a closing parenthesis", name)
+	case name == ":not":
+		return s.not(argument)
+	case (name == ":first-child" || name == ":first-of-type") && !hasArgument:
+		argument = "1"
+	case name != ":nth-child" && name != ":nth-of-type":
+		return nil, fmt.Errorf("%s is not supported: use :not, :first-child, :nth-child, :first-of-type or :nth-of-type", text)
+	}
+	at, err := parseNth(argument)
+	if strings.HasSuffix(name, "-child") {
+		return func(e *subject) bool { return at(e.child) }, err
+	}
+	s.ofType = true
+	return func(e *subject) bool { return at(e.childOfType) }, err
+}
+
+func (s *Selector) not(list string) (test, error) {
+	var tests []test
+	for _, text := range split(list, ",") {
+		if text = strings.Trim(text, space); find(text, space+">+~") < len(text) {
+			return nil, errors.New("combinators are not supported in :not")
+		}
+		t, err := s.compound(text)
+		if err != nil {
+			return nil, err
+		}
+		tests = append(tests, t)
+	}
+	return func(e *subject) bool { return !slices.ContainsFunc(tests, func(t test) bool { return t(e) }) }, nil
+}
+
+var nthSyntax = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:([+-]?)(\d{0,9})(n)(?:\s*([+-])\s*(\d{1,9}))?|([+-]?\d{1,9}))$`)
+})
+
+// parseNth parses an+b into a test of a position.
+func parseNth(text string) (func(int) bool, error) {
+	text = lower(strings.Trim(text, space))
+	if keyword, ok := map[string]string{"odd": "2n+1", "even": "2n"}[text]; ok {
+		text = keyword
+	}
+	m := nthSyntax().FindStringSubmatch(text)
+	if m == nil {
+		return nil, fmt.Errorf("expected a position such as 2, 2n+1 or odd, got %q", text)
+	}
+	if m[3] != "" && m[2] == "" {
+		m[2] = "1"
+	}
+	a, _ := strconv.Atoi(m[1] + m[2]) // 0 if absent
+	b, _ := strconv.Atoi(m[4] + m[5] + m[6])
+	return func(i int) bool { return i == b || a != 0 && (i-b)%a == 0 && (i-b)/a > 0 }, nil
+}
+
+// find returns the index of the first of chars outside brackets, strings and escapes, or the length of text.
+func find(text, chars string) int {
+	i := 0
+	for i < len(text) && strings.IndexByte(chars, text[i]) < 0 {
+		i += span(text[i:])
+	}
+	return i
+}
+
+// span returns the length of the escape, string or bracketed part that text starts with, or 1.
+func span(text string) int {
+	switch c := text[0]; c {
+	case '\\':
+		digits := min(6, len(text)-1-len(strings.TrimLeft(text[1:], "0123456789abcdefABCDEF")))
+		if digits > 0 && strings.IndexAny(text[1+digits:], space) == 0 {
+			return digits + 2 // a space ends a hexadecimal escape
+		}
+		return min(len(text), 1+max(digits, 1))
+	case '"', '\'':
+		for i := 1; i < len(text); i++ {
+			switch text[i] {
+			case '\\':
+				i++
+			case c:
+				return i + 1
+			}
+		}
+		return len(text)
+	case '[':
+		return min(len(text), 2+find(text[1:], "]"))
+	case '(':
+		return min(len(text), 2+find(text[1:], ")"))
+	}
+	return 1
+}
+
+func split(text, separator string) (parts []string) {
+	for {
+		i := find(text, separator)
+		if parts = append(parts, text[:i]); i == len(text) {
+			return parts
+		}
+		text = text[i+1:]
+	}
+}

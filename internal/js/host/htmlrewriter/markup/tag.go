@@ -1,0 +1,159 @@
+package markup
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const space = " \t\n\f\r"
+
+// Attribute is an attribute of a start tag.
+type Attribute struct {
+	// Name is in lower case. Value is as written, without quotes; character references are not decoded.
+	Name, Value string
+	// The attribute as written is lead, the separator in front of it, then key, then rest.
+	lead, key, rest string
+	changed         bool
+}
+
+// lower converts only ASCII letters, and keeps bytes that are not UTF-8.
+func lower(s string) string {
+	if !strings.ContainsFunc(s, func(r rune) bool { return 'A' <= r && r <= 'Z' }) {
+		return s
+	}
+	b := []byte(s)
+	for i, c := range b {
+		if 'A' <= c && c <= 'Z' {
+			b[i] = c | 0x20
+		}
+	}
+	return string(b)
+}
+
+// tagName returns the name in a complete start or end tag, as written.
+func tagName(raw []byte) []byte {
+	raw = bytes.TrimPrefix(raw[1:], []byte("/"))
+	return raw[:bytes.IndexAny(raw, space+"/>")]
+}
+
+// splitAttributes splits what follows the name in a start tag. The tokenizer does not report the positions of
+// attributes, which are needed to keep untouched ones as they are.
+func splitAttributes(s string) (list []Attribute, tail string) {
+	until := func(s, stop string) int {
+		if i := strings.IndexAny(s, stop); i >= 0 {
+			return i
+		}
+		return len(s)
+	}
+	for {
+		body := strings.TrimLeft(s, space+"/")
+		if body == "" || body[0] == '>' {
+			return list, s
+		}
+		a := Attribute{lead: s[:len(s)-len(body)], key: body[:1+until(body[1:], space+"/>=")]}
+		s = body[len(a.key):]
+		if v, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
+			if v = strings.TrimLeft(v, space); v != "" && (v[0] == '"' || v[0] == '\'') {
+				a.Value, v, _ = strings.Cut(v[1:], v[:1])
+			} else {
+				a.Value = v[:until(v, space+">")]
+				v = v[len(a.Value):]
+			}
+			a.rest, s = s[:len(s)-len(v)], v
+		}
+		a.Name = lower(a.key)
+		list = append(list, a)
+	}
+}
+
+// Attributes returns the attributes of an element. The caller must not change them.
+func (u *Unit) Attributes() []Attribute {
+	if u.tail == "" {
+		u.attributes, u.tail = splitAttributes(string(u.raw[1+len(tagName(u.raw)):]))
+	}
+	return u.attributes
+}
+
+// Attribute returns the value of the first attribute of that name.
+func (u *Unit) Attribute(name string) (value string, ok bool) {
+	if i := u.index(lower(name)); i >= 0 {
+		return u.attributes[i].Value, true
+	}
+	return "", false
+}
+
+func (u *Unit) index(name string) int {
+	return slices.IndexFunc(u.Attributes(), func(a Attribute) bool { return a.Name == name })
+}
+
+// SetAttribute sets an attribute. Only quotation marks in value are escaped, so that a value that was read can be
+// written back.
+func (u *Unit) SetAttribute(name, value string) error {
+	if name == "" || strings.ContainsAny(name, space+"/>=<\"'\x00") {
+		return fmt.Errorf("%q is not an attribute name", name)
+	}
+	i := u.index(lower(name))
+	if i < 0 {
+		i, u.attributes = len(u.attributes), append(u.attributes, Attribute{Name: lower(name), lead: " ", key: name})
+	}
+	a := &u.attributes[i]
+	a.Value, a.rest = value, `="`+strings.ReplaceAll(value, `"`, "&quot;")+`"`
+	a.changed, u.changed = true, true
+	return nil
+}
+
+// RemoveAttribute removes all attributes of that name.
+func (u *Unit) RemoveAttribute(name string) {
+	name = lower(name)
+	for i, a := range u.Attributes() {
+		if a.Name == name && i+1 < len(u.attributes) {
+			u.attributes[i+1].changed = true // it has a new neighbor
+		}
+	}
+	if u.index(name) >= 0 {
+		u.attributes, u.changed = slices.DeleteFunc(u.attributes, func(a Attribute) bool { return a.Name == name }), true
+	}
+}
+
+// Rename changes the name of an element or end tag.
+func (u *Unit) Rename(name string) error {
+	if name == "" || name[0]|0x20 < 'a' || name[0]|0x20 > 'z' || strings.ContainsAny(name, space+"/><\x00") {
+		return fmt.Errorf("%q is not a tag name", name)
+	}
+	u.Name, u.newName, u.changed = lower(name), name, true
+	return nil
+}
+
+// startTag returns a changed start tag. What is written after a change must not merge with its new neighbor.
+func (u *Unit) startTag() []byte {
+	b := append([]byte("<"), u.newName...)
+	if u.newName == "" {
+		b = append(b, tagName(u.raw)...)
+	}
+	previous := Attribute{rest: `""`}
+	for _, a := range u.Attributes() {
+		switch {
+		case previous.rest == "" && a.key[0] == '=' && a.changed:
+			b = append(b, `=""`...)
+		case previous.rest != "" && previous.Value == "" && !quoted(previous): // as in <a b=>
+			b = append(b, `""`...)
+		}
+		if a.changed && (a.lead == "" || a.lead[0] == '/') {
+			b = append(b, ' ')
+		}
+		b, previous = append(append(append(b, a.lead...), a.key...), a.rest...), a
+	}
+	if u.tail[0] == '/' && previous.rest != "" && !quoted(previous) {
+		b = append(b, ' ')
+	}
+	return append(b, u.tail...)
+}
+
+// quoted reports whether the attribute has a value in quotes.
+func quoted(a Attribute) bool {
+	v := strings.TrimLeft(a.rest, space)
+	v = strings.TrimLeft(strings.TrimPrefix(v, "="), space)
+	return v != "" && (v[0] == '"' || v[0] == '\'')
+}

@@ -1,0 +1,144 @@
+package markup
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/html"
+)
+
+// Kind is the kind of a [Unit]. Kinds are bits, so that a [Rule] can name several.
+type Kind uint8
+
+// The kinds of units.
+const (
+	Element Kind = 1 << iota
+	EndTag
+	Text
+	Comment
+	Doctype
+	End // of the document
+)
+
+// Content is inserted markup. It is read when the output gets there, so it can be filled in after its insertion.
+type Content struct{ HTML string }
+
+// Unit is a part of the document that a rule asks for. It can be changed until the next call of [Rewriter.Next].
+type Unit struct {
+	Kind Kind
+	// Rules are the indexes of the rules that ask for it, in ascending order. The caller must not change them.
+	Rules []int
+	// Name is that of an element or end tag, in lower case.
+	Name string
+	// Namespace is the URI of an element's namespace.
+	Namespace string
+	// SelfClosing reports that a start tag ends in "/>". Void reports that the element has no content and no end tag.
+	SelfClosing, Void bool
+	// Last marks the empty unit that follows each text.
+	Last bool
+	// Removed reports that the unit was removed or replaced.
+	Removed bool
+	// OnEndTag makes the end of an element a unit, whose OnEndTag has the same value.
+	OnEndTag any
+
+	raw        []byte
+	changed    bool // raw is outdated
+	newName    string
+	attributes []Attribute
+	tail       string // of a start tag, after the attributes; empty until they are split
+
+	before, after     []*Content // after is in reverse order
+	prepend, appended []*Content // prepend is in reverse order
+	replacement       *Content
+	emptied           bool // the element's original content is dropped
+}
+
+// Before inserts content directly in front of the unit.
+func (u *Unit) Before(c *Content) { u.before = append(u.before, c) }
+
+// After inserts content directly after the unit.
+func (u *Unit) After(c *Content) { u.after = append(u.after, c) }
+
+// Prepend inserts content directly after an element's start tag.
+func (u *Unit) Prepend(c *Content) { u.prepend = append(u.prepend, c) }
+
+// Append inserts content directly in front of an element's end tag, or at the end of the document.
+func (u *Unit) Append(c *Content) { u.appended = append(u.appended, c) }
+
+// SetInnerContent replaces the content of an element.
+func (u *Unit) SetInnerContent(c *Content) {
+	u.prepend, u.appended, u.emptied = []*Content{c}, nil, true
+}
+
+// Replace replaces the unit, with its content.
+func (u *Unit) Replace(c *Content) {
+	u.Remove()
+	u.replacement = c
+}
+
+// Remove removes the unit, with its content.
+func (u *Unit) Remove() { u.Removed, u.emptied, u.prepend, u.appended = true, true, nil, nil }
+
+// RemoveAndKeepContent removes the tags of an element.
+func (u *Unit) RemoveAndKeepContent() { u.Removed = true }
+
+// Text returns a text or the text of a comment, as written.
+func (u *Unit) Text() string {
+	s := string(u.raw)
+	if u.Kind != Comment {
+		return s
+	}
+	body, ok := strings.CutPrefix(s, "<!--")
+	switch {
+	case strings.HasPrefix(s, "<?"):
+		return strings.TrimSuffix(s[1:], ">")
+	case !ok: // <!x> and </1>
+		return strings.TrimSuffix(s[2:], ">")
+	case body == ">" || body == "->":
+		return ""
+	}
+	if text, ok := strings.CutSuffix(body, "--!>"); ok {
+		return text
+	}
+	return strings.TrimSuffix(body, "-->")
+}
+
+// SetText changes the text of a comment.
+func (u *Unit) SetText(text string) error {
+	if strings.Contains(text, "-->") || strings.Contains(text, "--!>") || strings.HasPrefix(text, ">") || strings.HasPrefix(text, "->") {
+		return errors.New(`the text would end the comment: it must not contain "-->" or "--!>", or start with ">" or "->"`)
+	}
+	u.raw = []byte("<!--" + text + "-->")
+	return nil
+}
+
+// DoctypeField returns the "name", "public" or "system" part of a doctype.
+func (u *Unit) DoctypeField(key string) (value string, ok bool) {
+	doc, err := html.Parse(bytes.NewReader(u.raw))
+	if err != nil || doc.FirstChild == nil {
+		return "", false
+	}
+	n := doc.FirstChild
+	if key == "name" {
+		return n.Data, n.Data != ""
+	}
+	if i := slices.IndexFunc(n.Attr, func(a html.Attribute) bool { return a.Key == key }); i >= 0 {
+		return n.Attr[i].Val, true
+	}
+	return "", false
+}
+
+// markup returns the unit's own tag or text with its changes.
+func (u *Unit) markup() []byte {
+	switch {
+	case u.Removed:
+		return nil
+	case !u.changed:
+		return u.raw
+	case u.Kind == EndTag:
+		return []byte("</" + u.newName + ">")
+	}
+	return u.startTag()
+}

@@ -1,0 +1,220 @@
+package htmlrewriter
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/htmlrewriter/markup"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+// shapes describes the objects that handlers get.
+var shapes = map[markup.Kind]struct {
+	name                string
+	properties, methods []string
+}{
+	markup.Element: {"Element", []string{"tagName", "namespaceURI", "attributes", "removed", "selfClosing", "canHaveContent"}, []string{
+		"getAttribute", "hasAttribute", "setAttribute", "removeAttribute", "before", "after", "prepend", "append", "replace",
+		"setInnerContent", "remove", "removeAndKeepContent", "onEndTag",
+	}},
+	markup.EndTag:  {"EndTag", []string{"name"}, []string{"before", "after", "remove"}},
+	markup.Text:    {"Text", []string{"text", "lastInTextNode", "removed"}, []string{"before", "after", "replace", "remove"}},
+	markup.Comment: {"Comment", []string{"text", "removed"}, []string{"before", "after", "replace", "remove"}},
+	markup.Doctype: {"Doctype", []string{"name", "publicId", "systemId"}, nil},
+	markup.End:     {"DocumentEnd", nil, []string{"append"}},
+}
+
+// classes holds the prototypes of one VM.
+type classes struct{ prototypes map[markup.Kind]*goja.Object }
+
+type classesKey struct{}
+
+func classesOf(vm *js.VM) *classes {
+	return vm.Value(classesKey{}, func(*js.VM) any { return &classes{map[markup.Kind]*goja.Object{}} }).(*classes)
+}
+
+// object returns the object of a session's current unit.
+func (c *classes) object(s *session) goja.Value {
+	vm, kind := s.vm, s.unit.Kind
+	proto := c.prototypes[kind]
+	if proto == nil {
+		proto = newPrototype(vm, kind)
+		c.prototypes[kind] = proto
+	}
+	obj := vm.Runtime().NewDynamicObject(&view{s, s.unit})
+	vm.Must(obj.SetPrototype(proto))
+	return obj
+}
+
+func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
+	proto, shape := vm.Runtime().NewObject(), shapes[kind]
+	vm.Must(proto.SetSymbol(goja.SymToStringTag, vm.Runtime().ToValue(shape.name)))
+	for _, name := range shape.methods {
+		method := methods[name]
+		native.Define(vm, proto, name, vm.Func(name, 0, func(call goja.FunctionCall) goja.Value {
+			v, ok := native.Data[*view](call.This)
+			if !ok || v.Kind != kind {
+				vm.ThrowType("HTMLRewriter: %s must be called on its %s", name, shape.name)
+			}
+			v.check()
+			if result := method(v, call); result != nil {
+				return result
+			}
+			return call.This
+		}))
+	}
+	return proto
+}
+
+// methods return nil for "this".
+var methods = map[string]func(*view, goja.FunctionCall) goja.Value{
+	"before":               inserting((*markup.Unit).Before),
+	"after":                inserting((*markup.Unit).After),
+	"prepend":              inserting((*markup.Unit).Prepend),
+	"append":               inserting((*markup.Unit).Append),
+	"replace":              inserting((*markup.Unit).Replace),
+	"setInnerContent":      inserting((*markup.Unit).SetInnerContent),
+	"remove":               func(v *view, _ goja.FunctionCall) goja.Value { v.Remove(); return nil },
+	"removeAndKeepContent": func(v *view, _ goja.FunctionCall) goja.Value { v.RemoveAndKeepContent(); return nil },
+	"getAttribute": func(v *view, call goja.FunctionCall) goja.Value {
+		return v.optional(v.Attribute(v.encode(call.Argument(0))))
+	},
+	"hasAttribute": func(v *view, call goja.FunctionCall) goja.Value {
+		_, ok := v.Attribute(v.encode(call.Argument(0)))
+		return v.s.vm.Runtime().ToValue(ok)
+	},
+	"setAttribute": func(v *view, call goja.FunctionCall) goja.Value {
+		v.must("setAttribute", v.SetAttribute(v.encode(call.Argument(0)), v.encode(call.Argument(1))))
+		return nil
+	},
+	"removeAttribute": func(v *view, call goja.FunctionCall) goja.Value {
+		v.RemoveAttribute(v.encode(call.Argument(0)))
+		return nil
+	},
+	"onEndTag": func(v *view, call goja.FunctionCall) goja.Value {
+		if v.Void {
+			v.s.vm.ThrowType("HTMLRewriter: onEndTag: <%s> has no end tag: check canHaveContent first", v.Name)
+		}
+		list, _ := v.OnEndTag.([]goja.Callable)
+		v.OnEndTag = append(list, native.Callback(v.s.vm, "HTMLRewriter: onEndTag", call.Argument(0)))
+		return goja.Undefined()
+	},
+}
+
+var escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
+
+// inserting returns a method with the parameters content and options.
+func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.FunctionCall) goja.Value {
+	return func(v *view, call goja.FunctionCall) goja.Value {
+		s, content := v.s, new(markup.Content)
+		options, ok := call.Argument(1).(*goja.Object)
+		if !ok && !native.Missing(call.Argument(1)) {
+			s.vm.ThrowType("HTMLRewriter: expected options such as { html: true }, got %s", native.TypeName(call.Argument(1)))
+		}
+		isHTML := ok && native.Truthy(options.Get("html"))
+		fill := func(text goja.Value) {
+			if content.HTML = text.String(); !isHTML {
+				content.HTML = escaper.Replace(content.HTML)
+			}
+			content.HTML = s.charset.encode(content.HTML)
+		}
+		if obj, ok := call.Argument(0).(*goja.Object); !ok {
+			fill(call.Argument(0))
+		} else if promise := native.Invoke(s.read, goja.Undefined(), obj, s.vm.Func("fill", 1, func(call goja.FunctionCall) goja.Value {
+			fill(call.Argument(0))
+			return goja.Undefined()
+		})); !native.Missing(promise) {
+			s.reading = append(s.reading, promise)
+		}
+		insert(v.Unit, content)
+		return nil
+	}
+}
+
+// view is a unit as a script sees it.
+type view struct {
+	s *session
+	*markup.Unit
+}
+
+func (v *view) check() {
+	if v.s.unit != v.Unit {
+		v.s.vm.ThrowType("HTMLRewriter: this %s is no longer valid: use it only in its handler, and await asynchronous work there", shapes[v.Kind].name)
+	}
+}
+
+func (v *view) must(what string, err error) {
+	if err != nil {
+		v.s.vm.ThrowType("HTMLRewriter: %s: %v", what, err)
+	}
+}
+
+func (v *view) encode(text goja.Value) string { return v.s.charset.encode(text.String()) }
+
+func (v *view) optional(text string, ok bool) goja.Value {
+	if !ok {
+		return goja.Null()
+	}
+	return v.s.vm.Runtime().ToValue(v.s.charset.decode(text))
+}
+
+// Get implements [goja.DynamicObject].
+func (v *view) Get(key string) goja.Value {
+	if !v.Has(key) {
+		return nil
+	}
+	v.check()
+	rt := v.s.vm.Runtime()
+	switch key {
+	case "name", "tagName":
+		if v.Kind == markup.Doctype {
+			return v.optional(v.DoctypeField("name"))
+		}
+		return v.optional(v.Name, true)
+	case "publicId", "systemId":
+		return v.optional(v.DoctypeField(strings.TrimSuffix(key, "Id")))
+	case "text":
+		return v.optional(v.Text(), true)
+	case "namespaceURI":
+		return rt.ToValue(v.Namespace)
+	case "removed":
+		return rt.ToValue(v.Removed)
+	case "selfClosing":
+		return rt.ToValue(v.SelfClosing)
+	case "canHaveContent":
+		return rt.ToValue(!v.Void)
+	case "lastInTextNode":
+		return rt.ToValue(v.Last)
+	}
+	pairs := make([]any, len(v.Attributes()))
+	for i, a := range v.Attributes() {
+		pairs[i] = rt.NewArray(v.optional(a.Name, true), v.optional(a.Value, true))
+	}
+	return native.Iterate(v.s.vm, rt.NewArray(pairs...))
+}
+
+// Set implements [goja.DynamicObject].
+func (v *view) Set(key string, value goja.Value) bool {
+	v.check()
+	switch {
+	case v.Kind == markup.Element && key == "tagName", v.Kind == markup.EndTag && key == "name":
+		v.must(key, v.Rename(v.encode(value)))
+	case v.Kind == markup.Comment && key == "text":
+		v.must(key, v.SetText(v.encode(value)))
+	default:
+		v.s.vm.ThrowType("HTMLRewriter: %s.%s cannot be set: use a method such as replace or setAttribute", shapes[v.Kind].name, key)
+	}
+	return true
+}
+
+// Has implements [goja.DynamicObject].
+func (v *view) Has(key string) bool { return slices.Contains(v.Keys(), key) }
+
+// Delete implements [goja.DynamicObject].
+func (v *view) Delete(key string) bool { return !v.Has(key) }
+
+// Keys implements [goja.DynamicObject].
+func (v *view) Keys() []string { return shapes[v.Kind].properties }
