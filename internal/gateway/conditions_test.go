@@ -27,6 +27,7 @@ func TestConditions(t *testing.T) {
 		rewrites = `export const responseModifier = async (ctx, up) => { const text = new TextDecoder().decode(await up.readBody());
 			up.writeBody(text.replace("USER", ctx.request().headers.get("X-User"))) }`
 		marks = `export const responseModifier = (ctx, up) => { up.headers.set("X-A", ctx.request().method) }`
+		html  = `export const responseModifier = (ctx, up) => new HTMLRewriter().onDocument({ end: (e) => e.append("!") }).transform(up)`
 		looks = `export const responseModifier = (ctx, up) => { if (up.headers.get("X-Nothing")) return up.readBody() }`
 	)
 	known := http.Header{"If-None-Match": {`W/"1"`}, "If-Modified-Since": {time.Unix(1e9, 0).UTC().Format(http.TimeFormat)}}
@@ -41,6 +42,9 @@ func TestConditions(t *testing.T) {
 		"rewritten, known":        {code: rewrites, method: "GET", send: known, status: 200, length: 9, body: "hello bob"},
 		"rewritten, not known":    {code: rewrites, method: "GET", send: http.Header{"If-Match": {`"2"`}}, status: 200, length: 9, body: "hello bob"},
 		"rewritten, HEAD":         {code: rewrites, method: "HEAD", send: known, status: 200, length: 9},
+		"HTML, known":             {code: html, method: "GET", send: known, status: 200, length: 11, body: "hello USER!"},
+		"HTML, range":             {code: html, method: "GET", send: http.Header{"Range": {"bytes=0-1"}}, status: 200, length: 11, body: "hello USER!"},
+		"HTML, HEAD":              {code: html, method: "HEAD", status: 200, length: 11},
 		"marked, known":           {code: marks, method: "GET", send: known, status: 304, length: 0, etag: `W/"1"`},
 		"marked, HEAD":            {code: marks, method: "HEAD", status: 200, length: 10, etag: `W/"1"`},
 		"left alone, HEAD":        {code: looks, method: "HEAD", status: 200, length: 10, etag: `W/"1"`},
