@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/encoding"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/htmlrewriter"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/limit"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/node"
@@ -26,6 +27,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/state"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/urlpattern"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/util"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/webcrypto"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
@@ -78,6 +80,7 @@ func Globals(deps Deps) []js.Global {
 		blob.Globals(),
 		encoding.Globals(),
 		weburl.Globals(),
+		[]js.Global{urlpattern.Global(), htmlrewriter.Global()},
 		webcrypto.Globals(),
 	)
 }
