@@ -1,19 +1,17 @@
 package npm
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
+	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/evanw/esbuild/pkg/api"
-
-	"github.com/dgate-io/caddy-dgate/internal/js/jsx"
-	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // The namespaces of esbuild for what is no file.
@@ -25,38 +23,70 @@ const (
 // bundler runs esbuild for a file.
 type bundler struct {
 	File
-	extra    string // behind the code
-	tsconfig string // the file that says how to compile, or ""
+	from     string // the directory of the file as it was named, which its own imports are resolved from
+	dir      string // that of Path: with symbolic links resolved, like all paths that esbuild reports
+	project  string // the nearest package.json above dir, or ""
+	tsconfig string // the nearest tsconfig.json above the file, or ""
+	extra    string // appended to the code
+
+	configured bool // the tsconfig.json changes how the file itself is compiled
+	syntaxOnly bool // the last build failed because the file itself does not parse
+
+	// Esbuild resolves and loads files concurrently.
+	resolved atomic.Bool // an import was resolved, so the file parses
+	required sync.Map    // the paths of other modules in require() calls
+	watched  sync.Map    // the directories whose configuration files were passed to Watch
+	maps     sync.Map    // of *sourcemap.Map, by the path of a file that was compiled with tsconfig
+}
+
+func newBundler(f File) *bundler {
+	b := &bundler{File: f, from: filepath.Dir(f.Path), dir: filepath.Dir(f.Path)}
+	if dir, err := filepath.EvalSymlinks(b.dir); err == nil {
+		b.dir, b.Path = dir, filepath.Join(dir, filepath.Base(f.Path))
+	}
+	b.project, b.tsconfig = above(b.dir, "package.json"), above(b.from, "tsconfig.json")
+	return b
 }
 
 // build makes a bundle of the code with extra behind it.
 func (b *bundler) build(extra string) (*output, error) {
 	b.extra = extra
+	b.watch(b.Path)
 	o := options()
-	o.AbsWorkingDir = filepath.Dir(b.Path)
+	o.AbsWorkingDir = b.dir
 	o.Outfile = "module.js"
 	o.EntryPoints = []string{b.Path}
-	if o.Tsconfig = b.tsconfig; o.Tsconfig == "" {
-		o.TsconfigRaw = "{}"
-	}
 	o.Plugins = []api.Plugin{{Name: "dgate", Setup: b.setup}}
 	result := api.Build(o)
 	if len(result.Errors) > 0 {
+		first := result.Errors[0]
+		b.syntaxOnly = first.Location != nil && first.Location.File == filepath.Base(b.Path) && !b.resolved.Load()
 		return nil, b.errors(result.Errors)
 	}
 	out := new(output)
 	for _, file := range result.OutputFiles {
-		if !strings.HasSuffix(file.Path, ".map") {
-			out.code = append(file.Contents, out.code...)
-			continue
+		switch filepath.Base(file.Path) { // CSS modules of packages also produce a style sheet
+		case o.Outfile:
+			out.code = append(b.restoreRequire(file.Contents), out.code...)
+		case o.Outfile + ".map":
+			m, err := smallMap(file.Contents)
+			if err != nil {
+				return nil, err
+			}
+			out.code = append(out.code, m.Comment()...)
 		}
-		m, err := smallMap(file.Contents)
-		if err != nil {
-			return nil, err
-		}
-		out.code = append(out.code, m.Comment()...)
 	}
 	return out, json.Unmarshal([]byte(result.Metafile), &out.meta)
+}
+
+// restoreRequire turns esbuild's __require() of other modules, which throws, back into require(), which the compiler
+// resolves. Columns stay the same.
+func (b *bundler) restoreRequire(code []byte) []byte {
+	for path := range b.required.Range {
+		call := fmt.Sprintf("require(%q)", path)
+		code = bytes.ReplaceAll(code, []byte("__"+call), []byte("  "+call))
+	}
+	return code
 }
 
 // setup is the esbuild plugin.
@@ -72,152 +102,63 @@ func (b *bundler) setup(build api.PluginBuild) {
 		code := fmt.Sprintf("import whole from %q; module.exports = whole;", args.Path)
 		return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 	})
-	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsMissing}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
-		code := fmt.Sprintf(missing, args.Path)
-		return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
-	})
+	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsMissing}, loadMissing)
 }
 
-// asUsual marks what esbuild is asked to look up by itself.
-const asUsual = "as usual"
-
-// missing is a module that the engine lacks. Packages often import what they use only in some cases,
-// or only on Node.js, so it fails when one of its functions is called.
-const missing = `
-const absent = (what) => function () { throw new Error(what + " of Node.js is not available here"); };
-const get = (target, name) => {
-	if (typeof name === "symbol" || name in target || name === "then" || name === "__esModule") return target[name];
-	return absent(name + " of the module %[1]s");
-};
-const members = new Proxy({}, { get }); // what an import finds, which is no copy of a proxy's members
-module.exports = new Proxy(absent("the module %[1]s"), { get, getPrototypeOf: () => members });`
-
-// load reads the files of the author, as everything that is text is read. The code of the first may
-// have more behind it.
-func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
-	if args.Path == b.Path {
-		code := string(b.Code) + b.extra
-		code += jsx.Runtime(code)
-		return api.OnLoadResult{Contents: &code, Loader: loader(args.Path)}, nil
+// watch passes a file to Watch, with the files that configure how it is bundled. The package.json of an installed
+// package stands for all its files.
+func (b *bundler) watch(file string) {
+	if b.Watch == nil {
+		return
 	}
-	if packageOf(args.Path) != "" || !textual.MatchString(args.Path) {
-		return api.OnLoadResult{}, nil
+	if name := packageOf(file); name != "" {
+		packages := file[:strings.LastIndex(filepath.ToSlash(file), folder)+len(folder)]
+		b.Watch(filepath.Join(packages, name, "package.json"))
+		return
 	}
-	data, err := os.ReadFile(args.Path)
-	if err != nil {
-		return api.OnLoadResult{}, err
-	}
-	if data, err = text.Decode(data); err != nil {
-		return api.OnLoadResult{}, fmt.Errorf("%s: %w", filepath.Base(args.Path), err)
-	}
-	code := string(data)
-	if hasJSX(args.Path) {
-		code += jsx.Runtime(code)
-	}
-	return api.OnLoadResult{Contents: &code, Loader: api.LoaderDefault}, nil
-}
-
-// textual finds files that esbuild reads as text.
-var textual = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx|json|txt|css)$`)
-
-// loader tells how a file is read. JavaScript may have JSX whatever it is called.
-func loader(path string) api.Loader {
-	switch ext := strings.ToLower(filepath.Ext(path)); {
-	case ext == ".tsx":
-		return api.LoaderTSX
-	case strings.HasSuffix(ext, "js"), ext == ".jsx":
-		return api.LoaderJSX
-	}
-	return api.LoaderTS
-}
-
-// hasJSX tells whether a file is of a language with JSX.
-func hasJSX(path string) bool {
-	ext := strings.ToLower(filepath.Ext(path))
-	return ext == ".tsx" || ext == ".jsx"
-}
-
-// resolve finds what an import means. An empty result leaves that to esbuild.
-func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
-	switch {
-	case args.Kind == api.ResolveEntryPoint:
-		return api.OnResolveResult{Path: b.Path, Namespace: "file"}
-	case args.Namespace != "file":
-		return api.OnResolveResult{Path: args.Path, External: true}
-	case builtIn(args.Path):
-		if args.Kind == api.ResolveJSRequireCall {
-			return api.OnResolveResult{Path: args.Path, Namespace: nsRequired}
+	b.Watch(file)
+	for dir := range ancestors(filepath.Dir(file)) {
+		if _, done := b.watched.LoadOrStore(dir, true); done {
+			return
 		}
-		return api.OnResolveResult{Path: args.Path, External: true, SideEffects: api.SideEffectsFalse}
-	}
-	if packageOf(args.Importer) == "" {
-		return b.own(args)
-	}
-	importer := packageOf(args.Importer)
-	instead, never := alternatives[importer]
-	if never && slices.Contains(addonLoaders, args.Path) {
-		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
-			"the package %s cannot run here: it is not pure JavaScript; %s", importer, instead)}}}
-	}
-	name := strings.TrimPrefix(args.Path, "node:")
-	if !slices.Contains(nodeModules, name) {
-		return api.OnResolveResult{}
-	}
-	usual := build.Resolve(args.Path, api.ResolveOptions{
-		Importer: args.Importer, Namespace: args.Namespace, ResolveDir: args.ResolveDir, Kind: args.Kind, PluginData: asUsual,
-	})
-	if len(usual.Errors) == 0 { // a package has that name, or the importer something else for browsers
-		return api.OnResolveResult{}
-	}
-	if never {
-		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
-			"the package %s cannot run here: it needs the module %s of Node.js; %s", importer, name, instead)}}}
-	}
-	return api.OnResolveResult{Path: name, Namespace: nsMissing}
-}
-
-// own finds what is imported by the file, or by another one of the author's.
-func (b *bundler) own(args api.OnResolveArgs) api.OnResolveResult {
-	external := api.OnResolveResult{Path: args.Path, External: true}
-	if !strings.HasPrefix(args.Path, ".") {
-		if installed(args.ResolveDir, nameOf(args.Path)) {
-			return api.OnResolveResult{}
+		bases, _ := filepath.Glob(filepath.Join(dir, "tsconfig.*.json")) // it fails only if dir is no valid pattern
+		for _, path := range append(bases, filepath.Join(dir, "tsconfig.json"), filepath.Join(dir, "package.json")) {
+			b.Watch(path)
 		}
-		return external
 	}
-	path, err := filepath.Rel(filepath.Dir(b.Path), filepath.Join(args.ResolveDir, args.Path))
-	if err != nil {
-		return api.OnResolveResult{}
-	}
-	if path = filepath.ToSlash(path); !strings.HasPrefix(path, ".") {
-		path = "./" + path
-	}
-	if b.Module(path) {
-		external.Path = path
-		return external
-	}
-	return api.OnResolveResult{}
 }
 
 // errors are those of esbuild, with what else would help.
 func (b *bundler) errors(messages []api.Message) error {
 	var errs []error
-	for _, m := range messages {
+	for _, m := range messages[:min(len(messages), 5)] {
 		text := m.Text
-		if path, ok := strings.CutPrefix(text, "Could not resolve "); ok && m.Location != nil {
-			text = fmt.Sprintf("%s is not installed", path)
-			if importer := packageOf(m.Location.File); importer != "" {
-				text = fmt.Sprintf("%s, which the package %s imports, is not installed", path, importer)
-			}
-		}
 		if l := m.Location; l != nil {
-			text = fmt.Sprintf("%s:%d:%d: %s", l.File[max(0, strings.LastIndex(l.File, folder)):], l.Line, l.Column+1, text)
+			if quoted, ok := strings.CutPrefix(text, "Could not resolve "); ok {
+				text = b.unresolved(quoted, m)
+			}
+			line, column := b.position(l)
+			text = fmt.Sprintf("%s:%d:%d: %s", l.File[max(0, strings.LastIndex(l.File, folder)):], line, column, text)
 		}
-		if errs = append(errs, errors.New(text)); len(errs) == 5 {
-			break
-		}
+		errs = append(errs, errors.New(text))
 	}
 	return errors.Join(errs...)
+}
+
+// unresolved explains why esbuild could not resolve an import.
+func (b *bundler) unresolved(quoted string, m api.Message) string {
+	path, _ := strconv.Unquote(quoted) // "" for a glob
+	subject := quoted
+	if importer := packageOf(m.Location.File); importer != "" {
+		subject = fmt.Sprintf("%s, which the package %s imports,", quoted, importer)
+	}
+	switch {
+	case len(m.Notes) > 0 && m.Notes[0].Location != nil: // the cause is in a package.json
+		return fmt.Sprintf("%s cannot be resolved: %s", subject, strings.TrimSuffix(m.Notes[0].Text, ":"))
+	case path == "" || isRelative(path) || b.installed(filepath.Dir(filepath.Join(b.dir, m.Location.File)), nameOf(path)):
+		return subject + " matches no file"
+	}
+	return subject + " is not installed"
 }
 
 // metafile is the part of esbuild's report that is read here.

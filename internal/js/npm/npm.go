@@ -1,18 +1,16 @@
-// Package npm puts the packages that the file of a module imports into the module, so that it can be
-// stored and runs without Node.js and without a build step: esbuild finds them in the folders
-// node_modules beside the file and above it.
+// Package npm bundles the file of a module with the files and packages that it imports, so that it can be
+// stored and runs without Node.js and without a build step. Esbuild resolves the imports.
 //
-// What the engine has itself, "dgate/…" and some modules of Node.js, is imported when the module
-// runs, and so is what may be another module of its route. A file that imports no package is left as
-// it is, unless a tsconfig.json says what its JSX stands for.
+// Built-in modules and other stored modules are imported when the module is compiled. A file that imports
+// nothing else is left as it is, unless a tsconfig.json configures its JSX.
 //
 // The package knows files. It neither runs code nor knows what is stored.
 package npm
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"os"
 	"path/filepath"
@@ -37,6 +35,9 @@ type File struct {
 	Module func(path string) bool
 	// Limit is how large the result may be, in bytes. Default: no limit.
 	Limit int
+	// Watch is called with each path whose change or creation may change the result, also if bundling fails.
+	// Calls may be concurrent and may repeat a path. Optional.
+	Watch func(path string)
 }
 
 // Bundle returns the code with the packages that it imports. It is JavaScript then, an ES module with
@@ -51,9 +52,12 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 	if _, m := sourcemap.Split(f.Code); m != nil || !hasJSX(f.Path) && !f.includes() { // with a map, it is such a bundle
 		return nil, false, nil
 	}
-	b := &bundler{File: f, tsconfig: above(filepath.Dir(f.Path), "tsconfig.json")}
+	b := newBundler(f)
 	out, err := b.build("")
-	if err != nil || len(out.meta.Inputs) == 1 && !b.configured(out) {
+	if b.syntaxOnly && !hasJSX(f.Path) && !f.importsAny(f.isPackage) {
+		return nil, false, nil // the compiler reports the error, or accepts the file as TypeScript with JSX
+	}
+	if err != nil || len(out.meta.Inputs) == 1 && !(b.configured && hasJSX(f.Path)) {
 		return nil, false, err
 	}
 	if hooks := b.plain(out); len(hooks) > 0 {
@@ -68,16 +72,6 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 	return out.code, true, nil
 }
 
-// configured tells whether the output is what it is because of the tsconfig.json.
-func (b *bundler) configured(out *output) bool {
-	if b.tsconfig == "" {
-		return false
-	}
-	plain := &bundler{File: b.File}
-	other, err := plain.build("")
-	return err != nil || !bytes.Equal(other.code, out.code)
-}
-
 // besides tells whether a path is that of a file in the same folder.
 func besides(path string) bool {
 	name, ok := strings.CutPrefix(path, "./")
@@ -87,39 +81,34 @@ func besides(path string) bool {
 // imports finds what may be the path of an import, without what is in front of node_modules.
 var imports = regexp.MustCompile(`(?:\bfrom|\bimport|\brequire)\s*\(?\s*["']([^"'\n]+)["']`)
 
-// includes tells whether the file may import something that is to be included. It is quick to say no,
-// and the reason why most modules are never parsed here.
+// includes reports whether the file may import something that is to be bundled. It is the fast path that
+// keeps most modules from being parsed here.
 func (f File) includes() bool {
-	return slices.ContainsFunc(imports.FindAllSubmatch(f.Code, -1), func(m [][]byte) bool { return f.include(string(m[1])) })
+	return f.importsAny(func(path string) bool { return !builtIn(path) && !f.isModule(path) })
 }
 
-// include tells whether what the file imports by a path is to be included.
-func (f File) include(path string) bool {
-	switch {
-	case builtIn(path):
-		return false
-	case strings.HasPrefix(path, "."):
-		return !f.Module(path) && isFile(filepath.Join(filepath.Dir(f.Path), path))
+// importsAny reports whether match accepts one of the file's import paths.
+func (f File) importsAny(match func(path string) bool) bool {
+	return slices.ContainsFunc(imports.FindAllSubmatch(f.Code, -1), func(m [][]byte) bool { return match(string(m[1])) })
+}
+
+// moduleName matches bare import paths that can name a module, unlike "#name", "@/name" or "~/name".
+var moduleName = regexp.MustCompile(`^[A-Za-z0-9]`)
+
+// isModule reports whether an import of the file refers to another module. An installed package takes precedence.
+func (f File) isModule(path string) bool {
+	if isRelative(path) {
+		return f.Module(path)
 	}
-	return installed(filepath.Dir(f.Path), nameOf(path))
+	return moduleName.MatchString(path) && f.Module("./"+path) && !f.isPackage(path)
 }
 
-// isFile tells whether there is a file that an import may mean.
-func isFile(path string) bool {
-	for _, suffix := range [...]string{"", ".ts", ".tsx", ".js", ".jsx", ".mts", ".mjs", ".cts", ".cjs", ".json", "/index.ts", "/index.js"} {
-		if info, err := os.Stat(path + suffix); err == nil && !info.IsDir() {
-			return true
-		}
-	}
-	ext := filepath.Ext(path)
-	return strings.HasSuffix(ext, "js") && isTypeScript(strings.TrimSuffix(path, ext))
+// isPackage reports whether an import of the file refers to an installed package.
+func (f File) isPackage(path string) bool {
+	return !isRelative(path) && f.installed(filepath.Dir(f.Path), nameOf(path))
 }
 
-// isTypeScript tells whether a file is there that is imported by the name which it has once compiled.
-func isTypeScript(path string) bool {
-	_, err := os.Stat(path + ".ts")
-	return err == nil
-}
+func isRelative(path string) bool { return strings.HasPrefix(path, ".") }
 
 // nameOf is the name of the package that an import is from.
 func nameOf(path string) string {
@@ -131,23 +120,34 @@ func nameOf(path string) string {
 }
 
 // installed tells whether a package is in node_modules of a folder or above it.
-func installed(dir, name string) bool {
-	return above(dir, filepath.Join("node_modules", filepath.FromSlash(name), "package.json")) != ""
+func (f File) installed(dir, name string) bool {
+	manifest := filepath.Join("node_modules", filepath.FromSlash(name), "package.json")
+	if f.Watch != nil {
+		for dir := range ancestors(dir) {
+			f.Watch(filepath.Join(dir, manifest))
+		}
+	}
+	return above(dir, manifest) != ""
+}
+
+// ancestors yields a directory and those above it.
+func ancestors(dir string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for dir := dir; yield(dir) && dir != filepath.Dir(dir); {
+			dir = filepath.Dir(dir)
+		}
+	}
 }
 
 // above finds a file in a folder or the nearest one above it.
 func above(dir, name string) string {
-	for {
+	for dir := range ancestors(dir) {
 		file := filepath.Join(dir, name)
 		if _, err := os.Stat(file); err == nil {
 			return file
 		}
-		up := filepath.Dir(dir)
-		if up == dir {
-			return ""
-		}
-		dir = up
 	}
+	return ""
 }
 
 // output is what esbuild made.
@@ -172,7 +172,7 @@ func (b *bundler) plain(out *output) []string {
 }
 
 // declared finds the hooks that a file declares at its top level.
-var declared = regexp.MustCompile(`(?m)^(?:async\s+function|function|const|let|var)\s+(fetchUpstream|fetchUpstreamUrl|requestModifier|responseModifier|errorHandler|requestHandler)\b`)
+var declared = regexp.MustCompile(`(?m)^(?:async\s+function|function|const|let|var)\s+(fetchUpstream|fetchUpstreamUrl|requestModifier|responseModifier|errorHandler|requestHandler|scheduled)\b`)
 
 // largest names the largest packages in the output.
 func (out *output) largest() string {

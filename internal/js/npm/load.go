@@ -1,0 +1,159 @@
+package npm
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/evanw/esbuild/pkg/api"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsx"
+	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/text"
+)
+
+// load reads the author's files, and decodes them like all text files.
+func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
+	if args.Path == b.Path {
+		code := string(b.Code) + b.extra
+		result, changed := b.configure(args.Path, code+jsx.Runtime(code), loader(args.Path))
+		b.configured, result.ResolveDir = changed, b.from
+		return result, nil
+	}
+	b.watch(args.Path)
+	if name := strings.ToLower(args.Path); strings.HasSuffix(name, ".css") {
+		switch {
+		case b.inProject(args.Path):
+			return api.OnLoadResult{}, fmt.Errorf("%s: CSS cannot be imported; to import its text, name the file %[1]s.txt", filepath.Base(args.Path))
+		case !strings.HasSuffix(name, ".module.css"): // which exports class names
+			return api.OnLoadResult{Contents: new(string), Loader: api.LoaderEmpty}, nil
+		}
+	}
+	if packageOf(args.Path) != "" || !textual.MatchString(args.Path) {
+		return api.OnLoadResult{}, nil
+	}
+	data, err := os.ReadFile(args.Path)
+	if err != nil {
+		return api.OnLoadResult{}, err
+	}
+	if data, err = text.Decode(data); err != nil {
+		return api.OnLoadResult{}, fmt.Errorf("%s: %w", filepath.Base(args.Path), err)
+	}
+	code := string(data)
+	if hasJSX(args.Path) {
+		code += jsx.Runtime(code)
+	}
+	if script.MatchString(args.Path) && above(filepath.Dir(args.Path), "tsconfig.json") == "" {
+		if result, changed := b.configure(args.Path, code, loader(args.Path)); changed {
+			return result, nil
+		}
+	}
+	return api.OnLoadResult{Contents: &code, Loader: api.LoaderDefault}, nil
+}
+
+// configure compiles code with the module's tsconfig.json, if that makes a difference.
+//
+// Esbuild applies the nearest tsconfig.json to the files that it resolves itself. That leaves files without one, and
+// the module's own file, which must keep its format whatever the "type" in package.json is. The option Tsconfig would
+// cover them, but would also override the paths and the JSX settings of every other package of a workspace.
+func (b *bundler) configure(path, code string, loader api.Loader) (result api.OnLoadResult, changed bool) {
+	result = api.OnLoadResult{Contents: &code, Loader: loader}
+	if b.tsconfig == "" {
+		return result, false
+	}
+	compiled, errs := b.transform(path, result, b.tsconfig)
+	if len(errs) > 0 {
+		return api.OnLoadResult{Errors: errs}, false
+	}
+	plain, _ := b.transform(path, result, "") // if it fails, it differs
+	with, m := sourcemap.Split(compiled)
+	without, _ := sourcemap.Split(plain)
+	if strings.TrimPrefix(string(with), useStrict) == strings.TrimPrefix(string(without), useStrict) {
+		return result, false
+	}
+	if m != nil {
+		b.maps.Store(path, m)
+	}
+	code = string(compiled)
+	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, true
+}
+
+// useStrict is what the compiler option "strict" adds. Modules are strict anyway.
+const useStrict = "\"use strict\";\n"
+
+// transform compiles one file to JavaScript with an inline source map, and leaves its imports as they are.
+func (b *bundler) transform(path string, source api.OnLoadResult, tsconfig string) ([]byte, []api.Message) {
+	result := api.Build(api.BuildOptions{
+		EntryPoints: []string{path}, Outfile: path + ".js", AbsWorkingDir: b.dir, Tsconfig: tsconfig,
+		JSX: api.JSXAutomatic, Charset: api.CharsetUTF8, LogLevel: api.LogLevelSilent,
+		Sourcemap: api.SourceMapInline, SourcesContent: api.SourcesContentExclude,
+		Plugins: []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
+			build.OnResolve(api.OnResolveOptions{Filter: ".*"}, func(api.OnResolveArgs) (api.OnResolveResult, error) {
+				return api.OnResolveResult{Path: path}, nil
+			})
+			build.OnLoad(api.OnLoadOptions{Filter: ".*"}, func(api.OnLoadArgs) (api.OnLoadResult, error) { return source, nil })
+		}}},
+	})
+	if len(result.Errors) > 0 {
+		return nil, result.Errors
+	}
+	return result.OutputFiles[0].Contents, nil
+}
+
+// position returns the line and column of an error in the original file, counted from 1.
+func (b *bundler) position(l *api.Location) (line, column int) {
+	if m, ok := b.maps.Load(filepath.Join(b.dir, l.File)); ok {
+		_, line, column, _ = m.(*sourcemap.Map).Find(l.Line, l.Column+1)
+	}
+	return cmp.Or(line, l.Line), cmp.Or(column, l.Column+1)
+}
+
+// script matches the names of files that a tsconfig.json can affect.
+var script = regexp.MustCompile(`(?i)\.([cm]?ts|[jt]sx)$`)
+
+// textual finds files that esbuild reads as text.
+var textual = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx|json|txt|css)$`)
+
+// loader tells how a file is read. JavaScript may have JSX whatever it is called.
+func loader(path string) api.Loader {
+	switch ext := strings.ToLower(filepath.Ext(path)); {
+	case ext == ".tsx":
+		return api.LoaderTSX
+	case strings.HasSuffix(ext, "js"), ext == ".jsx":
+		return api.LoaderJSX
+	}
+	return api.LoaderTS
+}
+
+// hasJSX tells whether a file is of a language with JSX.
+func hasJSX(path string) bool {
+	ext := strings.ToLower(filepath.Ext(path))
+	return ext == ".tsx" || ext == ".jsx"
+}
+
+// loadMissing makes a module of Node.js that the engine lacks.
+func loadMissing(args api.OnLoadArgs) (api.OnLoadResult, error) {
+	code := fmt.Sprintf(missing, args.Path, globalMembers[args.Path])
+	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
+}
+
+// globalMembers are the members of such modules that are also globals, as the body of an object literal.
+var globalMembers = map[string]string{
+	"process":    "env: process.env",
+	"timers":     "setTimeout, setInterval, setImmediate, clearTimeout, clearInterval, clearImmediate",
+	"perf_hooks": "performance",
+}
+
+// missing is a module that the engine lacks. Packages often import what they use only in some cases,
+// or only on Node.js, so it fails when one of its functions is called.
+const missing = `
+const absent = (what) => function () { throw new Error(what + " of Node.js is not available here"); };
+const get = (target, name) => {
+	if (typeof name === "symbol" || name in target || name === "then" || name === "__esModule") return target[name];
+	return absent(name + " of the module %[1]s");
+};
+const members = new Proxy({ %[2]s }, { get }); // what an import finds, which is no copy of a proxy's members
+module.exports = new Proxy(Object.assign(absent("the module %[1]s"), members), { get, getPrototypeOf: () => members });`

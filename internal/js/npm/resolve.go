@@ -1,0 +1,120 @@
+package npm
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/evanw/esbuild/pkg/api"
+)
+
+// asUsual marks what esbuild is asked to look up by itself.
+const asUsual = "as usual"
+
+// resolvable reports whether esbuild can resolve an import.
+func resolvable(build api.PluginBuild, args api.OnResolveArgs) bool {
+	return len(build.Resolve(args.Path, api.ResolveOptions{
+		Importer: args.Importer, Namespace: args.Namespace, ResolveDir: args.ResolveDir, Kind: args.Kind, PluginData: asUsual,
+	}).Errors) == 0
+}
+
+// resolve decides about the imports that are not files. An empty result leaves an import to esbuild.
+func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
+	if args.Kind == api.ResolveEntryPoint {
+		return api.OnResolveResult{Path: b.Path, Namespace: "file"}
+	}
+	b.resolved.Store(true)
+	switch {
+	case args.Namespace != "file":
+		return api.OnResolveResult{Path: args.Path, External: true}
+	case builtIn(args.Path):
+		if args.Kind == api.ResolveJSRequireCall {
+			return api.OnResolveResult{Path: args.Path, Namespace: nsRequired}
+		}
+		return api.OnResolveResult{Path: args.Path, External: true, SideEffects: api.SideEffectsFalse}
+	case packageOf(args.Importer) != "":
+		return resolveInPackage(build, args)
+	case isRelative(args.Path):
+		return b.resolveRelative(build, args)
+	}
+	return b.resolveBare(build, args)
+}
+
+// resolveInPackage resolves an import of an installed package.
+func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
+	importer := packageOf(args.Importer)
+	instead, never := alternatives[importer]
+	if never && slices.Contains(addonLoaders, args.Path) {
+		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
+			"the package %s cannot run here: it is not pure JavaScript; %s", importer, instead)}}}
+	}
+	name := strings.TrimPrefix(args.Path, "node:")
+	if !slices.Contains(nodeModules, name) || resolvable(build, args) { // a package or the "browser" field may replace it
+		return api.OnResolveResult{}
+	}
+	if never {
+		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
+			"the package %s cannot run here: it needs the module %s of Node.js; %s", importer, name, instead)}}}
+	}
+	return api.OnResolveResult{Path: name, Namespace: nsMissing}
+}
+
+// resolveRelative resolves a relative import of a file outside node_modules.
+func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
+	dir := args.ResolveDir
+	if args.Importer == b.Path {
+		dir = b.dir
+	}
+	target := filepath.Join(dir, args.Path)
+	path, err := filepath.Rel(b.dir, target)
+	if err != nil {
+		return api.OnResolveResult{}
+	}
+	if path = filepath.ToSlash(path); !isRelative(path) {
+		path = "./" + path
+	}
+	if b.Module(path) {
+		return b.external(path, args)
+	}
+	if b.Watch == nil && !besides(path) || resolvable(build, args) {
+		return api.OnResolveResult{}
+	}
+	if b.Watch != nil { // creating the file changes one of these
+		b.Watch(filepath.Dir(target))
+		b.Watch(target)
+	}
+	if besides(path) {
+		return b.external(path, args)
+	}
+	return api.OnResolveResult{}
+}
+
+// resolveBare resolves any other import of a file outside node_modules.
+func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
+	own := b.inProject(args.Importer)
+	switch name := strings.TrimPrefix(args.Path, "node:"); {
+	case b.installed(args.ResolveDir, nameOf(args.Path)):
+		return api.OnResolveResult{}
+	case own && b.isModule(args.Path):
+		return b.external(args.Path, args)
+	case resolvable(build, args), strings.HasPrefix(args.Path, "#"): // for which esbuild has the better error
+		return api.OnResolveResult{}
+	case !own && slices.Contains(nodeModules, name): // a linked package works like an installed one
+		return api.OnResolveResult{Path: name, Namespace: nsMissing}
+	}
+	return b.external(args.Path, args)
+}
+
+// external leaves an import to the compiler, which knows the modules of the route.
+func (b *bundler) external(path string, args api.OnResolveArgs) api.OnResolveResult {
+	if args.Kind == api.ResolveJSRequireCall {
+		b.required.Store(path, true)
+	}
+	return api.OnResolveResult{Path: path, External: true}
+}
+
+// inProject reports whether a file belongs to the same package as the module, and not to an installed or linked one.
+func (b *bundler) inProject(file string) bool {
+	return file == b.Path || packageOf(file) == "" && above(filepath.Dir(file), "package.json") == b.project
+}
