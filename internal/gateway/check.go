@@ -166,6 +166,9 @@ func (c *checker) compile(ctx context.Context) (warnings []string, _ error) {
 			bad[m.Key()] = true
 			errs = append(errs, c.refusals(m.Key(), "payload", "", err)...)
 		}
+		for _, warning := range c.gateway.engine.MissingGlobals(source(m)) {
+			warnings = append(warnings, fmt.Sprintf("module %s: %s", m.Name, warning))
+		}
 	}
 	errs = slices.Concat(errs, c.schedules(ctx, bad), c.compileShared(ctx, bad))
 	for _, route := range c.touched {

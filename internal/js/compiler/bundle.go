@@ -2,7 +2,6 @@ package compiler
 
 import (
 	"fmt"
-	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -19,6 +18,7 @@ const (
 	nsHost    = "host"    // host modules, imported
 	nsHostCJS = "require" // host modules, required
 	nsStub    = "stub"    // modules that are not checked
+	nsAbsent  = "absent"  // optional modules that do not exist
 )
 
 // runtimeParam names the parameter of the bundle's outermost function: the object that provides host modules and
@@ -31,12 +31,16 @@ type bundler struct {
 	byName map[string]Source
 	entry  Source
 	async  bool // a module uses top-level await
+	whole  bool // keep all exports of the entry module
+	absent bool // esbuild found that the code handles the failure of all imports in unresolved
 	tsx    bool // parse TypeScript with JSX, which rules out <T>x casts
 
 	// esbuild resolves and loads modules concurrently.
 	stubbed  atomic.Bool
 	mu       sync.Mutex
 	imported map[string]bool
+	// unresolved has the errors of failed import() and require() calls.
+	unresolved map[importSite]string
 }
 
 // bundleOutput is esbuild's output.
@@ -48,6 +52,7 @@ type bundleOutput struct {
 
 func newBundler(sources []Source, o Options) *bundler {
 	b := &bundler{Options: o, byName: make(map[string]Source, len(sources)), entry: sources[0], imported: map[string]bool{}}
+	b.unresolved = map[importSite]string{}
 	for _, s := range sources {
 		b.byName[s.Name] = s
 	}
@@ -65,6 +70,10 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 	}
 	if len(result.Errors) > 0 {
 		return nil, b.errors(result.Errors)
+	}
+	if !b.absent && len(b.unresolved) > 0 {
+		b.absent = true
+		return b.bundle()
 	}
 	out := &bundleOutput{files: make(map[string]string, len(b.byName))}
 	for _, f := range result.OutputFiles {
@@ -137,6 +146,9 @@ func (b *bundler) entryCode() string {
 	if b.Data != "" {
 		fmt.Fprintf(&s, "%s: entry.%[1]s, ", b.Data)
 	}
+	if b.whole {
+		s.WriteString("entry, ")
+	}
 	s.WriteString("default: entry.default};\n")
 	return s.String()
 }
@@ -170,6 +182,7 @@ func (b *bundler) setup(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsHost}, b.loadHost)
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsHostCJS}, b.loadHostCJS)
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsStub}, loadStub)
+	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsAbsent}, loadAbsent)
 }
 
 // resolve finds the module that a specifier means.
@@ -197,7 +210,7 @@ func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 	if runtime, ok := strings.CutSuffix(spec, jsxRuntime); ok {
 		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(noRuntime, runtime)}}}, nil
 	}
-	return api.OnResolveResult{Errors: []api.Message{{Text: b.notFoundMessage(args.Path, args.Importer)}}}, nil
+	return b.notFound(args), nil
 }
 
 const (
@@ -242,42 +255,6 @@ func (b *bundler) lookup(spec, importer string) (string, bool) {
 		}
 	}
 	return "", false
-}
-
-// notFoundMessage explains an unresolved import.
-func (b *bundler) notFoundMessage(spec, importer string) string {
-	msg := fmt.Sprintf("module %q not found", spec)
-	if name := relativeName(spec, importer); name != "" {
-		return fmt.Sprintf("%s: list its file as a module named %s, and add %[2]s to the end of modules in the route", msg, name)
-	}
-	if names := b.dependencyNames(); len(names) > 0 && !reserved(spec) {
-		msg += "; modules: " + strings.Join(names, ", ")
-	}
-	host := slices.DeleteFunc(slices.Sorted(maps.Keys(b.Host)), func(name string) bool { return b.Host[name].Unavailable != "" })
-	if len(host) > 0 {
-		msg += "; built in: " + strings.Join(host, ", ")
-	}
-	if !reserved(spec) {
-		msg += "; other imports must be listed in the route's modules, or be npm packages installed next to the file"
-	}
-	return msg
-}
-
-// relativeName returns the module name that a ./ or ../ specifier refers to, or "" if there is none.
-func relativeName(spec, importer string) string {
-	if !strings.HasPrefix(spec, "./") && !strings.HasPrefix(spec, "../") {
-		return ""
-	}
-	name := path.Join(path.Dir(importer), spec)
-	if strings.HasPrefix(name, "..") {
-		return ""
-	}
-	return strings.TrimSuffix(name, sourceExt(name))
-}
-
-// dependencyNames returns the sorted names of all modules but the entry.
-func (b *bundler) dependencyNames() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(b.byName)), func(name string) bool { return name == b.entry.Name })
 }
 
 // exportsAssigned finds modules that replace the whole exports object.

@@ -7,9 +7,9 @@ import (
 	"bytes"
 	"errors"
 	"regexp"
-	"strings"
 
 	"github.com/dop251/goja"
+	"github.com/dop251/goja/ast"
 	"github.com/dop251/goja/parser"
 )
 
@@ -103,32 +103,35 @@ func (b *bundler) mayHaveJSX() bool {
 	return false
 }
 
-// compileScript parses, rewrites and compiles a bundle. By default goja opens the file that a sourceMappingURL
+// parse returns the syntax tree and the text of a bundle. By default goja opens the file that a sourceMappingURL
 // names; the loader given here only returns our map.
-func compileScript(entry Source, out *bundleOutput) (*Script, error) {
-	var src strings.Builder
-	src.Grow(len(out.code) + 40)
-	src.Write(bytes.TrimRight(out.code, "\n"))
-	src.WriteString("\n//# sourceMappingURL=bundle.map\n")
+func (out *bundleOutput) parse() (*ast.Program, string, error) {
+	src := string(bytes.TrimRight(out.code, "\n")) + "\n//# sourceMappingURL=bundle.map\n"
 	loader := func(string) ([]byte, error) { return out.srcMap, nil }
-	ast, err := goja.Parse("bundle.js", src.String(), parser.WithSourceMapLoader(loader))
+	program, err := goja.Parse("bundle.js", src, parser.WithSourceMapLoader(loader))
+	return program, src, err
+}
+
+// compileScript parses, rewrites and compiles a bundle.
+func compileScript(entry Source, out *bundleOutput) (*Script, error) {
+	ast, src, err := out.parse()
 	if err != nil {
 		return nil, syntaxError(entry, out.files, err)
 	}
-	positionEmptyLoops(ast, src.String())
+	positionEmptyLoops(ast, src)
 	p := &Script{Files: out.files, UsesHost: bytes.Contains(out.code, []byte(runtimeParam+".host("))}
 	if err := p.translateRegexes(ast); err != nil {
 		return nil, syntaxError(entry, out.files, err)
 	}
 	p.guardBigInts(ast)
-	keepNames(ast, src.String())
-	correctNewTarget(ast, src.String())
+	keepNames(ast, src)
+	correctNewTarget(ast, src)
 	outer, _, err := bundleFunctions(ast)
 	if err != nil {
 		return nil, err
 	}
 	p.UsesConcat = guardConcatenation(ast, outer)
-	if err := makeStrict(ast, src.String()); err != nil {
+	if err := makeStrict(ast, src); err != nil {
 		return nil, err
 	}
 	if p.Code, err = goja.CompileAST(ast, false); err != nil {

@@ -63,6 +63,9 @@ func (b *bundler) errors(msgs []api.Message) error {
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsUser+":", `"`)
 		}
 		if l := m.Location; l != nil {
+			if message, ok := b.unresolved[importSite{l.File, m.Text}]; ok {
+				e.Kind, e.Message = Import, message
+			}
 			if name, ok := strings.CutPrefix(l.File, nsUser+":"); ok {
 				e.Module = name
 				e.File = b.byName[name].File()

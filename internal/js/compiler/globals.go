@@ -1,0 +1,243 @@
+package compiler
+
+import (
+	"net/url"
+	"slices"
+
+	"github.com/dop251/goja/ast"
+	"github.com/dop251/goja/file"
+	jstoken "github.com/dop251/goja/token"
+)
+
+// Reference is a use of a global.
+type Reference struct {
+	Name, File   string
+	Line, Column int
+}
+
+// MissingGlobals returns the first use of each global that does not exist, up to limit. It skips bundled packages,
+// globals that the code defines or tests for, and code that depends on such a test. It returns nothing for a source
+// that does not compile.
+func MissingGlobals(src Source, o Options, exists func(name string) bool, limit int) []Reference {
+	if Precheck(src) != nil {
+		return nil
+	}
+	o.StubMissing = true
+	b := newBundler([]Source{src}, o)
+	b.whole = true // other modules may import any export
+	out, err := b.bundle()
+	if err != nil && b.mayHaveJSX() {
+		b.tsx = true
+		out, err = b.bundle()
+	}
+	if err != nil {
+		return nil
+	}
+	program, _, err := out.parse()
+	if err != nil {
+		return nil
+	}
+	g := &globals{program: program, files: out.files, exists: exists, known: map[string]bool{
+		"arguments": true, "require": true, "module": true, "exports": true,
+	}}
+	walk(program, g.collect)
+	return g.unguarded(limit)
+}
+
+// globals finds the globals of a bundle. It needs no scopes: esbuild renames every local that has the name of a
+// global in use, so a name is global exactly if the bundle declares it nowhere.
+type globals struct {
+	program *ast.Program
+	files   map[string]string // those that are not in packages
+	exists  func(string) bool
+
+	known map[string]bool // declared or assigned
+	uses  []mention
+	tests []mention // typeof x, "x" in globalThis and globalThis.x
+	// conditions have the tests of all branches, each with the end of the code that depends on it.
+	conditions []condition
+}
+
+type mention struct {
+	name string
+	at   file.Idx
+}
+
+type condition struct {
+	test ast.Node
+	end  file.Idx
+}
+
+// collect records what a node declares, uses and tests.
+func (g *globals) collect(node any) {
+	switch n := node.(type) {
+	case *ast.Expression:
+		if id, ok := (*n).(*ast.Identifier); ok {
+			g.uses = append(g.uses, mention{id.Name.String(), id.Idx})
+		}
+	case *ast.PropertyShort:
+		g.uses = append(g.uses, mention{n.Name.Name.String(), n.Name.Idx})
+	case *ast.Binding:
+		g.declare(n.Target)
+	case *ast.ParameterList:
+		g.declare(n.Rest)
+	case *ast.CatchStatement:
+		g.declare(n.Parameter)
+	case *ast.ForDeclaration:
+		g.declare(n.Target)
+	case *ast.FunctionLiteral:
+		g.declare(n.Name)
+	case *ast.ClassLiteral:
+		g.declare(n.Name)
+	case *ast.AssignExpression:
+		if dot, ok := n.Left.(*ast.DotExpression); ok && isGlobalObject(dot.Left) {
+			g.declare(&dot.Identifier)
+		} else if n.Operator == jstoken.ASSIGN {
+			g.declare(n.Left)
+		}
+	case *ast.CallExpression:
+		if len(n.ArgumentList) > 1 && isGlobalObject(n.ArgumentList[0]) { // Object.assign, Object.defineProperty
+			g.declareKeys(n.ArgumentList[1])
+		}
+	default:
+		g.collectGuard(node)
+	}
+}
+
+// collectGuard records feature tests, and the conditions that they may be part of.
+func (g *globals) collectGuard(node any) {
+	switch n := node.(type) {
+	case *ast.UnaryExpression:
+		if id, ok := n.Operand.(*ast.Identifier); ok && n.Operator == jstoken.TYPEOF {
+			g.tests = append(g.tests, mention{id.Name.String(), id.Idx})
+		}
+	case *ast.DotExpression:
+		if isGlobalObject(n.Left) {
+			g.tests = append(g.tests, mention{n.Identifier.Name.String(), n.Identifier.Idx})
+		}
+	case *ast.BinaryExpression:
+		if key, ok := n.Left.(*ast.StringLiteral); ok && n.Operator == jstoken.IN && isGlobalObject(n.Right) {
+			g.tests = append(g.tests, mention{key.Value.String(), key.Idx})
+		}
+		if n.Operator == jstoken.LOGICAL_AND || n.Operator == jstoken.LOGICAL_OR {
+			g.conditions = append(g.conditions, condition{n.Left, n.Idx1()})
+		}
+	case *ast.ConditionalExpression:
+		g.conditions = append(g.conditions, condition{n.Test, n.Idx1()})
+	case *ast.IfStatement:
+		g.conditions = append(g.conditions, condition{n.Test, n.Idx1()})
+	case *ast.BlockStatement:
+		for _, statement := range n.List {
+			if s, ok := statement.(*ast.IfStatement); ok && exits(s.Consequent) {
+				g.conditions = append(g.conditions, condition{s.Test, n.RightBrace})
+			}
+		}
+	}
+}
+
+// exits reports whether a statement ends with return or throw.
+func exits(s ast.Statement) bool {
+	switch s := s.(type) {
+	case *ast.ReturnStatement, *ast.ThrowStatement:
+		return true
+	case *ast.BlockStatement:
+		return len(s.List) > 0 && exits(s.List[len(s.List)-1])
+	}
+	return false
+}
+
+func isGlobalObject(e ast.Expression) bool {
+	return isNamed(e, "globalThis") || isNamed(e, "self") || isNamed(e, "global")
+}
+
+// declare records the names that a binding target declares.
+func (g *globals) declare(target ast.Node) {
+	switch t := target.(type) {
+	case *ast.Identifier:
+		if t != nil {
+			g.known[t.Name.String()] = true
+		}
+	case *ast.AssignExpression: // with a default value
+		g.declare(t.Left)
+	case *ast.PropertyShort:
+		g.declare(&t.Name)
+	case *ast.PropertyKeyed:
+		g.declare(t.Value)
+	case *ast.ArrayPattern:
+		for _, element := range t.Elements {
+			g.declare(element)
+		}
+		g.declare(t.Rest)
+	case *ast.ObjectPattern:
+		for _, property := range t.Properties {
+			g.declare(property)
+		}
+		g.declare(t.Rest)
+	}
+}
+
+// declareKeys records a string, or the keys of an object literal.
+func (g *globals) declareKeys(e ast.Expression) {
+	switch e := e.(type) {
+	case *ast.StringLiteral:
+		g.known[e.Value.String()] = true
+	case *ast.PropertyKeyed:
+		g.declareKeys(e.Key)
+	case *ast.ObjectLiteral:
+		for _, property := range e.Value {
+			g.declareKeys(property)
+		}
+	}
+}
+
+// locate returns the source position of a mention, if that is of a missing global and outside packages.
+func (g *globals) locate(m mention) (Reference, bool) {
+	if g.known[m.name] || g.exists(m.name) {
+		return Reference{}, false
+	}
+	p := g.program.File.Position(int(m.at) - g.program.File.Base())
+	if name, err := url.PathUnescape(p.Filename); err == nil && g.files[name] != "" { // goja treats it as a URL
+		p.Filename = name
+	}
+	return Reference{m.name, p.Filename, p.Line, p.Column}, g.files[p.Filename] != ""
+}
+
+// unguarded returns the first use of each missing global that no test covers. A test covers its global in the whole
+// file, because its result may be kept in a variable, and all others in the code that depends on it.
+func (g *globals) unguarded(limit int) (found []Reference) {
+	tested := map[Reference]bool{}
+	var tests []file.Idx
+	for _, m := range g.tests {
+		if r, ok := g.locate(m); ok {
+			tested[Reference{Name: r.Name, File: r.File}] = true
+			tests = append(tests, m.at)
+		}
+	}
+	slices.Sort(tests)
+	guardedUntil := make([]file.Idx, len(tests)) // by the test with that index, or an earlier one
+	for _, b := range g.conditions {
+		if len(tests) == 0 {
+			break
+		}
+		if i, _ := slices.BinarySearch(tests, b.test.Idx0()); i < len(tests) && tests[i] < b.test.Idx1() {
+			guardedUntil[i] = max(guardedUntil[i], b.end)
+		}
+	}
+	for i := 1; i < len(tests); i++ {
+		guardedUntil[i] = max(guardedUntil[i], guardedUntil[i-1])
+	}
+	for _, m := range g.uses {
+		r, ok := g.locate(m)
+		if !ok || tested[Reference{Name: r.Name, File: r.File}] {
+			continue
+		}
+		if i, _ := slices.BinarySearch(tests, m.at); i > 0 && m.at < guardedUntil[i-1] {
+			continue
+		}
+		g.known[m.name] = true // one warning is enough
+		if found = append(found, r); len(found) == limit {
+			break
+		}
+	}
+	return found
+}

@@ -1,0 +1,81 @@
+package compiler
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/evanw/esbuild/pkg/api"
+)
+
+// importSite identifies an unresolved import by the file and the text of esbuild's error about it.
+type importSite struct{ file, text string }
+
+// notFound handles an import that matches no module. That is an error, unless it is an import() or require() whose
+// failure the code catches. Only esbuild knows that, so the first build leaves such calls to it, and if that
+// succeeds, a second one resolves them to modules that throw.
+func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
+	message := b.notFoundMessage(args.Path, args.Importer)
+	call := args.Kind == api.ResolveJSDynamicImport || args.Kind == api.ResolveJSRequireCall
+	// Without a resolve directory esbuild reads no file, but it would accept URLs, including data: URLs.
+	url := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
+	switch {
+	case !call || url || reserved(args.Path) || args.ResolveDir != "":
+		return api.OnResolveResult{Errors: []api.Message{{Text: message}}}
+	case b.absent && args.Kind == api.ResolveJSRequireCall:
+		return api.OnResolveResult{Path: "MODULE_NOT_FOUND:" + args.Path, Namespace: nsAbsent}
+	case b.absent:
+		return api.OnResolveResult{Path: "ERR_MODULE_NOT_FOUND:" + args.Path, Namespace: nsAbsent}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.unresolved[importSite{nsUser + ":" + args.Importer, fmt.Sprintf("Could not resolve %q", args.Path)}] = message
+	return api.OnResolveResult{}
+}
+
+// loadAbsent makes a module that throws an error with the code that Node.js uses.
+func loadAbsent(args api.OnLoadArgs) (api.OnLoadResult, error) {
+	errorCode, spec, _ := strings.Cut(args.Path, ":")
+	message, err := json.Marshal("Cannot find module '" + spec + "'")
+	code := fmt.Sprintf("module.exports = {}; throw Object.assign(new Error(%s), { code: %q });", message, errorCode)
+	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, err
+}
+
+// notFoundMessage explains an unresolved import.
+func (b *bundler) notFoundMessage(spec, importer string) string {
+	msg := fmt.Sprintf("module %q not found", spec)
+	if name := relativeName(spec, importer); name != "" {
+		return fmt.Sprintf("%s: list its file as a module named %s, and add %[2]s to the end of modules in the route", msg, name)
+	}
+	if names := b.dependencyNames(); len(names) > 0 && !reserved(spec) {
+		msg += "; modules: " + strings.Join(names, ", ")
+	}
+	host := slices.DeleteFunc(slices.Sorted(maps.Keys(b.Host)), func(name string) bool { return b.Host[name].Unavailable != "" })
+	if len(host) > 0 {
+		msg += "; built in: " + strings.Join(host, ", ")
+	}
+	if !reserved(spec) {
+		msg += "; other imports must be listed in the route's modules, or be npm packages installed next to the file"
+	}
+	return msg
+}
+
+// relativeName returns the module name that a ./ or ../ specifier refers to, or "" if there is none.
+func relativeName(spec, importer string) string {
+	if !strings.HasPrefix(spec, "./") && !strings.HasPrefix(spec, "../") {
+		return ""
+	}
+	name := path.Join(path.Dir(importer), spec)
+	if strings.HasPrefix(name, "..") {
+		return ""
+	}
+	return strings.TrimSuffix(name, sourceExt(name))
+}
+
+// dependencyNames returns the sorted names of all modules but the entry.
+func (b *bundler) dependencyNames() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(b.byName)), func(name string) bool { return name == b.entry.Name })
+}
