@@ -13,7 +13,6 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
@@ -28,6 +27,7 @@ type loader struct {
 	convert *converter // of the file
 	items   int        // that the file has listed so far
 	objs    Resources
+	sources []payloadFile // the modules among objs that have a payloadFile
 	passed  []string
 	missing []string // placeholders without a value
 	errs    []*Error
@@ -141,7 +141,7 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 		l.wrong(node.Line, kind.Name, err)
 		return
 	}
-	fields, file, ok := l.inline(kind, node, fields)
+	fields, src, ok := l.inline(kind, node, fields)
 	if !ok {
 		return
 	}
@@ -168,12 +168,14 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 		return
 	}
 	l.seen[obj.Key()] = where
-	l.objs = append(l.objs, Resource{obj, where, file, l.items})
+	l.objs = append(l.objs, Resource{obj, where, src.path, l.items})
+	if src.module, ok = obj.(*resource.Module); ok && src.path != "" {
+		l.sources = append(l.sources, src)
+	}
 }
 
-// inline replaces <field>File, a path relative to the file, by the content of that file: code, with the
-// packages that it imports.
-func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, file string, ok bool) {
+// inline replaces <field>File, a path relative to the file, by the content of that file.
+func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, src payloadFile, ok bool) {
 	for _, f := range kind.Fields {
 		i := slices.IndexFunc(fields, func(m member) bool { return m.name != f.Name && fieldOfKey(m.name) == f.Name })
 		if i < 0 || f.Type != "bytes" {
@@ -186,29 +188,23 @@ func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (
 		}
 		if memberOf(fields, f.Name) != nil {
 			l.fail(lineOf(node, name), "%s: %s and %s are given; one is enough", kind.Name, f.Name, name)
-			return nil, "", false
+			return nil, src, false
 		}
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(l.dir, path)
 		}
+		if l.reader.Watch != nil {
+			l.reader.Watch(path)
+		}
 		data, err := readText(path, kind.MaxBody)
 		if err != nil {
 			l.fail(lineOf(node, name), "%s: %s: %w", kind.Name, name, err)
-			return nil, "", false
+			return nil, src, false
 		}
-		code, bundled, err := npm.File{Path: path, Code: data, Limit: resource.MaxModuleSize}.Bundle()
-		if err != nil {
-			l.fail(lineOf(node, name), "%s: %s: %w", kind.Name, name, err)
-			return nil, "", false
-		}
-		file = path
+		src = payloadFile{path: path, field: name, file: l.file, line: lineOf(node, name)}
 		m.name, m.value = f.Name, jsonOf(data) // []byte is base64 in JSON
-		if bundled {
-			m.value = jsonOf(code)
-			fields = with(fields, member{"moduleType", jsonOf(resource.JavaScript)})
-		}
 	}
-	return fields, file, true
+	return fields, src, true
 }
 
 // with sets a field.

@@ -167,6 +167,10 @@ func (p Places) Around(text string) (file string, line, column int) {
 			if found && (file == "" || strings.Contains(text, key.String()+": ")) { // others can have the name elsewhere
 				file = r.File
 			}
+			if bundled := r.bundledFile(m[1], text); bundled != "" {
+				file = bundled
+				break
+			}
 		}
 		if file != "" {
 			line, _ = strconv.Atoi(m[2]) // they are digits

@@ -61,6 +61,9 @@ type Reader struct {
 	// StdinFile is where the standard input is from: the name of that file is in mistakes, and payload files are
 	// relative to it. Default: "stdin", in the working directory.
 	StdinFile string
+	// Watch is called with each payload file, and with each path that its bundle depends on, also if reading fails.
+	// Calls may be concurrent. Optional.
+	Watch func(path string)
 }
 
 // Files is what resource files have.
@@ -91,6 +94,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	for _, file := range files {
 		l.load(file)
 	}
+	l.bundle()
 	if err := errors.Join(together(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {
 		return Files{}, err
 	}

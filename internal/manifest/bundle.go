@@ -1,0 +1,99 @@
+package manifest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/npm"
+	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// payloadFile is the source file of a module.
+type payloadFile struct {
+	module *resource.Module
+	path   string
+
+	field, file string // where the resource file names it
+	line        int
+}
+
+// bundle adds to each module the files and packages that it imports. It runs once all files are read, because the
+// routes determine whether "./name" is a file or another module.
+func (l *loader) bundle() {
+	if len(l.sources) == 0 {
+		return
+	}
+	importable := l.objs.importable()
+	for _, src := range l.sources {
+		m := src.module
+		file := npm.File{Path: src.path, Code: m.Payload, Limit: resource.MaxModuleSize, Watch: l.reader.Watch}
+		// Without a user in these files, the module's routes are elsewhere, and "./name" may be any stored module.
+		if lists, used := importable[m.Key()]; used {
+			file.Module = func(path string) bool {
+				name, sibling := strings.CutPrefix(stem(path), "./")
+				other := func(listed string) bool { return listed != m.Name && stem(listed) == name }
+				return sibling && slices.ContainsFunc(lists, func(list []string) bool { return slices.ContainsFunc(list, other) })
+			}
+		}
+		switch code, bundled, err := file.Bundle(); {
+		case err != nil:
+			l.errs = append(l.errs, &Error{File: src.file, Line: src.line, Err: fmt.Errorf("module: %s: %w", src.field, err)})
+		case bundled:
+			m.Payload, m.Type = code, resource.JavaScript
+		}
+	}
+}
+
+// importable returns, for each module that the resources use, the lists of modules that it can import there.
+func (rs Resources) importable() map[resource.Key][][]string {
+	lists := map[resource.Key][][]string{}
+	for _, r := range rs {
+		holder, ok := r.Object.(resource.PolicyHolder)
+		if !ok {
+			continue
+		}
+		var list []string
+		if route, ok := holder.(*resource.Route); ok {
+			list = route.Modules
+		}
+		for _, ref := range holder.References() {
+			if ref.Target.Kind == "module" {
+				lists[ref.Target] = append(lists[ref.Target], list)
+			}
+		}
+	}
+	return lists
+}
+
+var scriptExtension = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx)$`)
+
+// stem removes the extension of a script, which imports of modules ignore.
+func stem(name string) string { return scriptExtension.ReplaceAllString(name, "") }
+
+// bundledFile returns the path of a file in a module's bundle if the message is about that file, or else "". Names in
+// a bundle are relative to the directory of the payloadFile, without any leading "../".
+func (r Resource) bundledFile(name, message string) string {
+	m, ok := r.Object.(*resource.Module)
+	if !ok || r.File == "" || !strings.HasPrefix(message, "module "+m.Name+": "+name) && !strings.Contains(message, m.Key().String()+": payload: "+name) {
+		return ""
+	}
+	if _, bundle := sourcemap.Split(m.Payload); bundle == nil || !slices.Contains(bundle.Sources, name) {
+		return ""
+	}
+	dir := filepath.Dir(r.File)
+	for {
+		path := filepath.Join(dir, filepath.FromSlash(name))
+		if _, err := os.Stat(path); err == nil {
+			return path
+		}
+		if abs, err := filepath.Abs(dir); err != nil || abs == filepath.Dir(abs) {
+			return ""
+		}
+		dir = filepath.Join(dir, "..")
+	}
+}

@@ -1,0 +1,67 @@
+package manifest
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// TestSiblings checks when "./util" is a file and when it is another module.
+func TestSiblings(t *testing.T) {
+	const route = "routes: [{name: r, paths: [/], methods: [GET], "
+	for later, wantBundled := range map[string]bool{
+		route + "modules: [app]}]":                                    true,
+		route + "use: [{module: app}]}]":                              true,
+		"namespaces: [{name: default, use: [{module: app}]}]":         true,
+		route + "modules: [app]}, {name: o, modules: [other, util]}]": true,
+		route + "modules: [app, util]}]":                              false,
+		route + "modules: [app, util.ts]}]":                           false,
+		route + "use: [{module: app}], modules: [util]}]":             false,
+		route + "modules: [app]}, {name: o, modules: [app, util]}]":   false,
+		route + "namespace: other, modules: [app]}]":                  false,
+		"routes: []": false,
+	} {
+		dir := unpack(t, `
+-- a.yaml --
+modules: [{name: app, payloadFile: index.ts}]
+-- b.yaml --
+`+later+`
+-- index.ts --
+export { word } from "./util.js"
+-- util.ts --
+export const word = "from the file"
+`)
+		objs, err := Load([]string{dir}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range objs {
+			m, ok := r.Object.(*resource.Module)
+			if ok && (strings.Contains(string(m.Payload), "from the file") != wantBundled || (m.Type == resource.JavaScript) != wantBundled) {
+				t.Errorf("%s: want bundled: %v, got %s\n%s", later, wantBundled, m.Type, m.Payload)
+			}
+		}
+	}
+}
+
+func TestPlaceInBundle(t *testing.T) {
+	dir := unpack(t, `
+-- gateway/a.yaml --
+modules: [{name: app, payloadFile: index.ts}]
+-- gateway/index.ts --
+export * from "../shared/app"
+-- shared/app.ts --
+export const word = caches
+`)
+	objs, err := Load([]string{filepath.Join(dir, "gateway")}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, message := range []string{"module app: shared/app.ts:1:21: wrong", "module default/app: payload: shared/app.ts:1:21: wrong"} {
+		if file, line, column := objs.Places().Around(message); file != filepath.Join(dir, "shared", "app.ts") || line != 1 || column != 21 {
+			t.Errorf("%s is at %s:%d:%d", message, file, line, column)
+		}
+	}
+}
