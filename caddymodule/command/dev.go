@@ -110,7 +110,8 @@ type dev struct {
 	env         []string
 	site, admin string
 	screen      *screen
-	applied     bool // whether anything ever was
+	imported    watch.Set // the files that modules are bundled from
+	applied     bool      // whether anything ever was
 }
 
 func (d *dev) run(ctx context.Context) error {
@@ -165,5 +166,5 @@ func (d *dev) config() ([]byte, error) {
 	})
 }
 
-// stamps are those of all files of the folder.
-func (d *dev) stamps() []watch.Stamp { return watch.Below(d.dir) }
+// stamps are those of all files of the folder, and of imported files, which may be outside it.
+func (d *dev) stamps() []watch.Stamp { return append(watch.Below(d.dir), d.imported.Stamps()...) }

@@ -59,7 +59,7 @@ func (d *dev) apply(ctx context.Context) {
 
 // store changes what differs from the files, all or nothing.
 func (d *dev) store(ctx context.Context) (files manifest.Files, results change.Results, changes []change.Change, err error) {
-	reader := manifest.Reader{Env: os.LookupEnv, Listed: d.env} //nolint:forbidigo // secrets may refer to it
+	reader := manifest.Reader{Env: os.LookupEnv, Listed: d.env, Watch: d.imported.Add} //nolint:forbidigo // secrets may refer to it
 	if files, err = reader.Read([]string{d.dir}); err != nil {
 		return files, results, nil, err
 	}
