@@ -110,6 +110,7 @@ func (b *bundler) options() api.BuildOptions {
 			"using":           false,
 
 			"exponent-operator":   false, // see guardBigInts
+			"optional-chain":      false, // goja corrupts its stack when f?.(...args) skips the call
 			"regexp-set-notation": true,
 		},
 		KeepNames:      true,
