@@ -67,3 +67,11 @@ func TestLazyStringsCountAsHeap(t *testing.T) {
 		})
 	}
 }
+
+func TestLegacyAccessors(t *testing.T) {
+	evalAll(t, map[string][2]string{
+		"defined":   {`const o = {}; let v; o.__defineSetter__("x", (n) => { v = n * 2 }); o.__defineGetter__("x", () => v); o.x = 4; return [o.x, Object.keys(o)]`, "8,x"},
+		"inherited": {`const get = () => 1, o = Object.create(Object.defineProperty({}, "x", { get })); return [o.__lookupGetter__("x") === get, typeof o.__lookupSetter__("x")]`, "true,undefined"},
+		"invalid":   {`try { ({}).__defineGetter__("x") } catch (e) { return e.name }`, "TypeError"},
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/dop251/goja"
 )
@@ -20,7 +21,7 @@ func init() {
 		{"console", newConsole},
 		{"process", newProcess},
 		{"DataView", newDataView},
-		{"Date", newDate},
+		{"Date", newDate(time.Local)},
 		{"Iterator", newIterator},
 		{"Symbol", newSymbol},
 		{"JSON", newJSON},

@@ -109,6 +109,7 @@ func (vm *VM) installGuards() error {
 		vm.hide(failure, guards["Error.prototype"]),
 		vm.limitDepth(object, "toLocaleString", nil), // nothing is before this prototype
 		vm.revealOwn(object),
+		vm.addLegacyAccessors(object),
 		vm.capStringIterator(str),
 		vm.localizeNumbers("Number"),
 	}

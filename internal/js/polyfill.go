@@ -2,6 +2,7 @@ package js
 
 import (
 	"embed"
+	"errors"
 	"sync"
 
 	"github.com/dop251/goja"
@@ -42,9 +43,10 @@ func (p polyfill) method(vm *VM, key string) func(goja.FunctionCall) goja.Value 
 }
 
 const (
-	errorPolyfill  polyfill = "error.js"
-	arrayPolyfill  polyfill = "fromasync.js"
-	localePolyfill polyfill = "locale.js"
+	accessorPolyfill polyfill = "accessors.js"
+	errorPolyfill    polyfill = "error.js"
+	arrayPolyfill    polyfill = "fromasync.js"
+	localePolyfill   polyfill = "locale.js"
 )
 
 // newSymbol makes Symbol, with the symbols that esbuild's helpers for "using" look up.
@@ -73,14 +75,12 @@ func newErrorClass(name string) func(*VM) goja.Value {
 	}
 }
 
-// newDate makes Date, whose toLocale methods use Intl.
-func newDate(vm *VM) goja.Value {
-	class := vm.builtin("Date")
-	proto := class.Get("prototype").(*goja.Object)
-	for _, name := range [...]string{"toLocaleString", "toLocaleDateString", "toLocaleTimeString"} {
-		_ = vm.method(proto, name, 0, localePolyfill.method(vm, name))
+// addLegacyAccessors adds __defineGetter__ and its three siblings to Object.prototype.
+func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
+	add := func(name string, arity int) error {
+		return vm.method(proto, name, arity, accessorPolyfill.method(vm, name))
 	}
-	return class
+	return errors.Join(add("__defineGetter__", 2), add("__defineSetter__", 2), add("__lookupGetter__", 1), add("__lookupSetter__", 1))
 }
 
 // localizeNumbers makes toLocaleString of Number or BigInt use Intl. goja takes the locale for a radix.

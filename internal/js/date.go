@@ -1,0 +1,74 @@
+package js
+
+import (
+	"math"
+	"time"
+
+	"github.com/dop251/goja"
+)
+
+const (
+	millisPerDay = 24 * 60 * 60 * 1000
+	maxTimeValue = 8.64e15 // the range of a Date, in milliseconds on either side of 1970
+)
+
+// newDate returns a function that makes Date for a time zone. goja's own accepts strings that are not dates, and
+// resolves local times around a change of offset as Go does.
+func newDate(zone *time.Location) func(*VM) goja.Value {
+	return func(vm *VM) goja.Value {
+		original := vm.builtin("Date")
+		proto := original.Get("prototype").(*goja.Object)
+		convert := func(fn func(float64, *time.Location) float64) func(goja.FunctionCall) goja.Value {
+			return func(call goja.FunctionCall) goja.Value { return vm.rt.ToValue(fn(call.Argument(0).ToFloat(), zone)) }
+		}
+		parse := vm.Func("parse", 1, func(call goja.FunctionCall) goja.Value {
+			return vm.rt.ToValue(parseDate(vm.toString(call.Argument(0)).String(), zone))
+		})
+		// Errors cannot happen: the objects are ordinary ones.
+		host := vm.rt.NewObject()
+		_ = host.Set("Original", original)
+		_ = host.Set("parse", parse)
+		_ = host.Set("instant", convert(instantOf))
+		_ = host.Set("wall", convert(wallOf))
+		made := vm.scripted("date.js", host).(*goja.Object)
+		class := made.Get("Date").(*goja.Object)
+		_ = class.DefineDataProperty("length", original.Get("length"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+		_ = class.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
+		_ = class.DefineDataProperty("parse", parse, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+		for _, name := range [...]string{"now", "UTC"} {
+			_ = class.DefineDataProperty(name, original.Get(name), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+		}
+		_ = proto.DefineDataProperty("constructor", class, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+		for _, name := range [...]string{"toLocaleString", "toLocaleDateString", "toLocaleTimeString"} {
+			_ = vm.method(proto, name, 0, localePolyfill.method(vm, name))
+		}
+		if start, end := time.Unix(0, 0).In(zone).ZoneBounds(); start.IsZero() && end.IsZero() {
+			return class // with a fixed offset, goja's setters are right
+		}
+		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
+			set := native(made.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
+			_ = vm.method(proto, "set"+part, int(integer(proto.Get("set"+part).(*goja.Object).Get("length"))), native(set))
+		}
+		return class
+	}
+}
+
+// wallOf returns what a clock in the zone reads at a time value, as milliseconds since it read 1970-01-01.
+func wallOf(t float64, zone *time.Location) float64 {
+	if !(math.Abs(t) <= maxTimeValue+2*millisPerDay) {
+		return math.NaN()
+	}
+	_, offset := time.UnixMilli(int64(t)).In(zone).Zone()
+	return t + float64(offset)*1000
+}
+
+// instantOf is the inverse of wallOf. As ECMA-262 requires, a reading that is repeated or skipped takes the offset
+// from before the change.
+func instantOf(wall float64, zone *time.Location) float64 {
+	withOffsetAt := func(t float64) float64 { return wall - (wallOf(t, zone) - t) }
+	before, after := withOffsetAt(wall-millisPerDay), withOffsetAt(wall+millisPerDay)
+	if wallOf(before, zone) != wall && wallOf(after, zone) == wall {
+		return after
+	}
+	return before
+}

@@ -1,0 +1,187 @@
+package js
+
+import (
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// maxDateLength is the length of the longest string that can be a date, in bytes.
+const maxDateLength = 1024
+
+var (
+	// isoDate is the format of ECMA-262, in either case, and with an optional colon in the offset.
+	isoDate = regexp.MustCompile(`^(\d{4}|[+-]\d{6})(?:-(\d\d)(?:-(\d\d))?)?(?:t(\d\d):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(z|[+-]\d\d(?::?\d\d)?)?)?$`)
+	// dateToken is a token of the other formats: a time, a number, a word, a comment or one character.
+	dateToken = regexp.MustCompile(`(?s)(\d+):(\d\d?)(?::(\d\d?)(?:\.(\d+))?)?|\d+|\pL+|\([^()]*(?:\([^()]*\)[^()]*)*\)|.`)
+	// dateOffset is an offset from UTC.
+	dateOffset = regexp.MustCompile(`^([+-])(\d\d??)(?::?(\d\d))?\b`)
+)
+
+// dateFields is a date as it was written.
+type dateFields struct {
+	year, month, day, hour, minute, second, milli int
+
+	zoned  bool // false for local time
+	offset int  // in minutes
+}
+
+// parseDate is Date.parse. Beyond the format of ECMA-262 it reads the formats that V8 does, such as those of HTTP
+// and email, "2021-04-18 10:00" and "4/18/2021 10:00 PM".
+func parseDate(s string, zone *time.Location) float64 {
+	if len(s) > maxDateLength {
+		return math.NaN()
+	}
+	s = strings.ToLower(s)
+	var d dateFields
+	var ok bool
+	if m := isoDate.FindStringSubmatch(s); m != nil {
+		ok = d.readISO(m)
+	} else {
+		ok = d.readLegacy(s)
+	}
+	midnight := d.hour == 24 && d.minute+d.second+d.milli == 0
+	if !ok || d.month < 1 || d.month > 12 || d.day < 1 || d.day > 31 || d.hour > 23 && !midnight || d.minute > 59 || d.second > 59 {
+		return math.NaN()
+	}
+	t := float64(time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute-d.offset, d.second, 0, time.UTC).Unix())*1000 + float64(d.milli)
+	if !d.zoned {
+		t = instantOf(t, zone)
+	}
+	if math.Abs(t) > maxTimeValue {
+		return math.NaN()
+	}
+	return t
+}
+
+// dateNumber reads digits. It returns 0 for none, and for too many a number that fits no field.
+func dateNumber(s string) int {
+	n, _ := strconv.ParseInt(s, 10, 24)
+	return int(n)
+}
+
+// setTime takes hours, minutes, seconds and the fraction of a second.
+func (d *dateFields) setTime(m []string) {
+	d.hour, d.minute, d.second, d.milli = dateNumber(m[0]), dateNumber(m[1]), dateNumber(m[2]), dateNumber((m[3] + "000")[:3])
+}
+
+// readOffset reads the offset that s begins with, and returns its length, or 0 if it is invalid.
+func (d *dateFields) readOffset(s string) int {
+	m := dateOffset.FindStringSubmatch(s)
+	if m == nil || dateNumber(m[2]) > 23 || dateNumber(m[3]) > 59 {
+		return 0
+	}
+	d.zoned, d.offset = true, dateNumber(m[1]+"1")*(dateNumber(m[2])*60+dateNumber(m[3]))
+	return len(m[0])
+}
+
+func (d *dateFields) readISO(m []string) bool {
+	d.year, d.month, d.day = dateNumber(m[1]), 1, 1
+	if m[2] != "" {
+		d.month = dateNumber(m[2])
+	}
+	if m[3] != "" {
+		d.day = dateNumber(m[3])
+	}
+	d.setTime(m[4:8])
+	d.zoned = m[4] == "" || m[8] == "z"
+	return m[1] != "-000000" && (len(m[8]) < 2 || d.readOffset(m[8]) > 0)
+}
+
+// readLegacy reads the other formats. Words before the first number, such as the weekday, are ignored.
+func (d *dateFields) readLegacy(s string) bool {
+	var numbers []string
+	timed := false
+	for s != "" {
+		m := dateToken.FindStringSubmatch(s)
+		token, rest := m[0], s[len(m[0]):]
+		started := timed || len(numbers) > 0
+		switch c := token[0]; {
+		case m[1] != "":
+			if timed || startsWithDigit(rest) {
+				return false
+			}
+			timed = true
+			d.setTime(m[1:])
+		case startsWithDigit(token):
+			numbers, rest = append(numbers, token), strings.TrimPrefix(rest, "-")
+		case (c == '+' || c == '-') && (timed || d.zoned):
+			n := d.readOffset(s)
+			if n == 0 {
+				return false
+			}
+			rest = s[n:]
+		case c >= 'a' && c <= 'z' || c >= 0x80 && strings.TrimSpace(token) != "":
+			if d.readWord(token, timed, started) {
+				if !timed && !d.zoned {
+					rest = strings.TrimPrefix(rest, "-") // as in 18-Apr-2021
+				}
+			} else if started || startsWithDigit(rest) {
+				return false
+			}
+		case started && strings.Contains("+-):", token):
+			return false
+		}
+		s = rest
+	}
+	return d.setDay(numbers)
+}
+
+func startsWithDigit(s string) bool { return s != "" && s[0] >= '0' && s[0] <= '9' }
+
+// readWord reads a month, AM or PM, or a time zone, and reports whether the word is one of these.
+func (d *dateFields) readWord(word string, timed, started bool) bool {
+	months := []string{"jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"}
+	if i := slices.Index(months, word[:min(3, len(word))]); i >= 0 {
+		d.month = i + 1
+		return true
+	}
+	if timed && d.hour <= 12 && (word == "am" || word == "pm") {
+		if d.hour %= 12; word == "pm" {
+			d.hour += 12
+		}
+		return true
+	}
+	hours, ok := zoneHours(word)
+	if ok && started {
+		d.zoned, d.offset = true, hours*60
+	}
+	return ok && started
+}
+
+// zoneHours returns the offset of a time zone of RFC 5322 or of Europe.
+func zoneHours(name string) (hours int, ok bool) {
+	hours, ok = map[string]int{
+		"z": 0, "ut": 0, "utc": 0, "gmt": 0, "wet": 0, "west": 1, "cet": 1, "cest": 2, "eet": 2, "eest": 3,
+		"edt": -4, "est": -5, "cdt": -5, "cst": -6, "mdt": -6, "mst": -7, "pdt": -7, "pst": -8,
+	}[name]
+	return hours, ok
+}
+
+// setDay assigns the numbers outside the time. The year comes first if the first number cannot be a day.
+func (d *dateFields) setDay(numbers []string) bool {
+	if len(numbers) == 0 || len(numbers) > 3 || d.month != 0 && len(numbers) > 2 {
+		return false
+	}
+	numbers = append(numbers, "1", "1")
+	first := dateNumber(numbers[0])
+	yearFirst := first < 1 || first > 31 || len(numbers[0]) > 3
+	var year string
+	switch {
+	case d.month != 0 && yearFirst:
+		year, d.day = numbers[0], dateNumber(numbers[1])
+	case d.month != 0:
+		d.day, year = first, numbers[1]
+	case yearFirst:
+		year, d.month, d.day = numbers[0], dateNumber(numbers[1]), dateNumber(numbers[2])
+	default:
+		d.month, d.day, year = first, dateNumber(numbers[1]), numbers[2]
+	}
+	if d.year = dateNumber(year); len(year) <= 2 {
+		d.year = 1950 + (d.year+50)%100
+	}
+	return true
+}
