@@ -13,28 +13,54 @@
 		return d;
 	};
 
-	// call calls a method that may be missing, and returns a promise of its result.
-	const call = async (object, name, ...args) => object?.[name]?.(...args);
-
-	const member = (object, name, what) => {
-		const fn = object?.[name];
-		if (fn != null && typeof fn !== "function") throw new TypeError(`${what}: ${name} is not a function`);
+	// attempt calls a function that may be missing, and returns a promise of its result.
+	// goja corrupts its stack when fn?.(...args) skips the call.
+	const attempt = (fn, ...args) => {
+		try {
+			return Promise.resolve(fn && fn(...args));
+		} catch (e) {
+			return Promise.reject(e);
+		}
 	};
 
-	const watermark = (strategy, fallback) => {
-		const mark = strategy?.highWaterMark;
-		if (mark === undefined) return fallback;
-		if (!(Number(mark) >= 0)) throw new RangeError(`highWaterMark is ${mark}, expected a non-negative number`);
-		return Number(mark);
+	// method returns a method that may be missing, bound to its object.
+	const method = (object, name, what) => {
+		const fn = object?.[name];
+		if (fn != null && typeof fn !== "function") throw new TypeError(`${what}: ${name} is not a function`);
+		return fn?.bind(object);
+	};
+
+	// strategyOf reads a queuing strategy, whose high-water mark defaults to fallback.
+	const strategyOf = (strategy, fallback, what) => {
+		const size = method(strategy, "size", what);
+		const { highWaterMark = fallback } = strategy ?? {};
+		const mark = Number(highWaterMark);
+		if (!(mark >= 0)) throw new RangeError(`highWaterMark is ${highWaterMark}, expected a non-negative number`);
+		return { mark, size };
 	};
 
 	// weigh is the size of a chunk.
 	const weigh = (strategy, chunk) => {
-		if (strategy?.size === undefined) return 1;
+		if (strategy.size === undefined) return 1;
 		const size = Number(strategy.size(chunk));
 		if (!(size >= 0 && size < Infinity)) throw new RangeError(`the size of a chunk is ${size}, expected a non-negative number`);
 		return size;
 	};
+
+	// sinks.peek returns the state of a WritableStream. There is none until that class is loaded.
+	const sinks = { peek: nothing };
+
+	// pipe checks the arguments of pipeTo or pipeThrough, and starts to pipe.
+	const pipe = (source, writable, options, what) => {
+		const target = sinks.peek(writable);
+		if (!target) throw new TypeError(`${what}: expected a WritableStream`);
+		const { preventAbort, preventCancel, preventClose, signal } = options ?? {};
+		if (signal != null && typeof signal.addEventListener !== "function") throw new TypeError(`${what}: signal is not an AbortSignal`);
+		if (source.reader || target.writer) throw new TypeError(`${what}: the stream is locked`);
+		return host.piping.pipe(source, target, { preventAbort, preventCancel, preventClose, signal });
+	};
+
+	const tee = (stream, copies) => host.piping.tee(stateOf(stream, "tee"), copies, ReadableStream, peek);
 
 	// State is a stream without what scripts see of it.
 	class State {
@@ -53,17 +79,16 @@
 		constructor(underlying, strategy) {
 			this.underlying = underlying;
 			this.strategy = strategy;
-			this.mark = watermark(strategy, 1);
 			this.controller = new ReadableStreamDefaultController(this);
 		}
 
 		start() {
-			const started = this.underlying?.start?.(this.controller); // what it throws, the constructor throws
+			const started = this.underlying.start?.(this.controller); // what it throws, the constructor throws
 			Promise.resolve(started).then(() => { this.started = true; this.pull(); }, (e) => this.fail(e));
 		}
 
 		get desired() {
-			return this.state === "errored" ? null : this.state === "closed" ? 0 : this.mark - this.total;
+			return this.state === "errored" ? null : this.state === "closed" ? 0 : this.strategy.mark - this.total;
 		}
 
 		get wanting() {
@@ -81,7 +106,7 @@
 				this.again = false;
 				let wait;
 				try {
-					wait = this.underlying?.pull?.(this.controller);
+					wait = this.underlying.pull?.(this.controller);
 				} catch (e) {
 					this.fail(e);
 					return;
@@ -108,6 +133,7 @@
 			} else {
 				try {
 					const size = weigh(this.strategy, chunk);
+					if (this.state !== "readable") return; // size has ended the stream
 					this.queue.push({ chunk, size });
 					this.total += size;
 				} catch (e) {
@@ -127,8 +153,8 @@
 
 		finish() {
 			this.state = "closed";
-			for (const request of this.reader?.requests.splice(0) ?? []) request.resolve({ value: undefined, done: true });
 			this.reader?.closed.resolve();
+			for (const request of this.reader?.requests.splice(0) ?? []) request.resolve({ value: undefined, done: true });
 		}
 
 		fail(error) {
@@ -136,30 +162,30 @@
 			this.state = "errored";
 			this.error = error;
 			this.queue = [];
-			for (const request of this.reader?.requests.splice(0) ?? []) request.reject(error);
 			this.reader?.closed.reject(error);
+			for (const request of this.reader?.requests.splice(0) ?? []) request.reject(error);
 		}
 
 		// next is the first chunk of the queue, which must have one.
 		next() {
 			const { chunk, size } = this.queue.shift();
-			this.total -= size;
+			this.total = Math.max(0, this.total - size);
 			if (this.closing && this.queue.length === 0) this.finish();
 			else this.pull();
 			return chunk;
 		}
 
-		read() {
+		// request has request.resolve called with the next result, or request.reject with the error.
+		request(request) {
 			this.disturbed = true;
-			if (this.queue.length > 0) return Promise.resolve({ value: this.next(), done: false });
-			if (this.state === "closed") return Promise.resolve({ value: undefined, done: true });
-			if (this.state === "errored") return Promise.reject(this.error);
-			const request = {};
-			const promise = new Promise((resolve, reject) => { request.resolve = resolve; request.reject = reject; });
+			if (this.queue.length > 0) return request.resolve({ value: this.next(), done: false });
+			if (this.state === "closed") return request.resolve({ value: undefined, done: true });
+			if (this.state === "errored") return request.reject(this.error);
 			this.reader.requests.push(request);
 			this.pull();
-			return promise;
 		}
+
+		read() { return new Promise((resolve, reject) => this.request({ resolve, reject })); }
 
 		cancel(reason) {
 			this.disturbed = true;
@@ -167,7 +193,7 @@
 			if (this.state === "errored") return Promise.reject(this.error);
 			this.queue = [];
 			this.finish();
-			return call(this.underlying, "cancel", reason).then(nothing);
+			return attempt(this.underlying.cancel, reason).then(nothing);
 		}
 
 		lock() {
@@ -201,6 +227,8 @@
 		error(e) { this.#state.fail(e); }
 	}
 
+	const released = (name) => Promise.reject(new TypeError(`${name}: the reader has released its lock`));
+
 	class ReadableStreamDefaultReader {
 		#state;
 		#lock;
@@ -214,19 +242,14 @@
 
 		get closed() { return this.#closed; }
 
-		async read() { return this.#held("read").read(); }
+		read() { return this.#state.reader === this.#lock ? this.#state.read() : released("read"); }
 
-		async cancel(reason) { return this.#held("cancel").cancel(reason); }
+		cancel(reason) { return this.#state.reader === this.#lock ? this.#state.cancel(reason) : released("cancel"); }
 
 		releaseLock() {
 			if (this.#state.reader !== this.#lock) return;
 			this.#state.unlock();
 			if (this.#state.state !== "readable") this.#closed = quiet(Promise.reject(new TypeError("the reader has released its lock")));
-		}
-
-		#held(method) {
-			if (this.#state.reader !== this.#lock) throw new TypeError(`${method}: the reader has released its lock`);
-			return this.#state;
 		}
 	}
 
@@ -237,9 +260,9 @@
 			if (underlying !== undefined && (underlying === null || typeof underlying !== "object")) {
 				throw new TypeError("ReadableStream: expected an object with start, pull and cancel");
 			}
-			for (const name of ["start", "pull", "cancel"]) member(underlying, name, "ReadableStream");
-			member(strategy, "size", "ReadableStream");
-			this.#state = new State(underlying, strategy);
+			strategy = strategyOf(strategy, 1, "ReadableStream");
+			const [cancel, pull, start] = ["cancel", "pull", "start"].map((name) => method(underlying, name, "ReadableStream"));
+			this.#state = new State({ cancel, pull, start }, strategy);
 			this.#state.start();
 		}
 
@@ -257,7 +280,7 @@
 			}, { highWaterMark: 0 });
 		}
 
-		static state(stream) { return typeof stream === "object" && stream !== null && #state in stream ? stream.#state : undefined; }
+		static state(stream) { return stream instanceof ReadableStream && #state in stream ? stream.#state : undefined; }
 
 		get locked() { return this.#state.reader !== null; }
 
@@ -274,23 +297,20 @@
 		tee() { return tee(this, false); }
 
 		pipeThrough(pair, options) {
-			if (!pair?.readable || !pair?.writable) throw new TypeError("pipeThrough: expected an object with readable and writable");
-			quiet(this.pipeTo(pair.writable, options));
-			return pair.readable;
+			const readable = pair?.readable;
+			if (!peek(readable)) throw new TypeError("pipeThrough: expected an object with readable and writable");
+			quiet(pipe(this.#state, pair.writable, options, "pipeThrough"));
+			return readable;
 		}
 
-		async pipeTo(target, options) {
-			if (typeof target?.getWriter !== "function") throw new TypeError("pipeTo: expected a WritableStream");
-			if (this.locked || target.locked) throw new TypeError("pipeTo: the stream is locked");
-			return pipe(this.getReader(), target.getWriter(), options ?? {});
-		}
+		pipeTo(target, options) { return attempt(() => pipe(this.#state, target, options, "pipeTo")); }
 
 		values(options) {
-			const reader = this.getReader();
+			const reader = new ReadableStreamDefaultReader(this);
 			const keep = options?.preventCancel;
-			let last = Promise.resolve();
+			let last;
 			let over = false;
-			const after = (step) => (last = last.then(step, step)); // one at a time
+			const after = (step) => (last = last ? last.then(step, step) : step()); // one at a time
 			return {
 				next: () => after(async () => {
 					if (over) return { value: undefined, done: true };
@@ -345,97 +365,6 @@
 		return state;
 	};
 
-	// tee returns two streams of what a stream has. With copies they share no buffers.
-	const tee = (stream, copies) => {
-		const reader = stream.getReader();
-		const branches = [];
-		const reasons = [];
-		let reading = false;
-		let again = false;
-		const pull = async () => {
-			if (reading) {
-				again = true;
-				return;
-			}
-			reading = true;
-			do {
-				again = false;
-				const { value, done } = await reader.read();
-				for (const [i, branch] of branches.entries()) {
-					if (i in reasons) continue;
-					if (done) branch.close();
-					else branch.enqueue(copies && i > 0 && ArrayBuffer.isView(value) ? value.slice() : value);
-				}
-				if (done) return; // reading stays true
-			} while (again);
-			reading = false;
-		};
-		const branch = (i) => new ReadableStream({
-			start(controller) { branches[i] = controller; },
-			pull,
-			cancel(reason) { // one of two need not wait for the other, as it would in the standard
-				reasons[i] = reason;
-				if (0 in reasons && 1 in reasons) return reader.cancel(reasons);
-			},
-		}, { highWaterMark: 0 });
-		const pair = [branch(0), branch(1)];
-		reader.closed.catch((e) => {
-			for (const controller of branches) controller.error(e);
-		});
-		return pair;
-	};
-
-	// pipe moves everything from a reader to a writer.
-	const pipe = (reader, writer, { preventClose, preventAbort, preventCancel, signal }) => new Promise((resolve, reject) => {
-		let over = false;
-		let written = Promise.resolve();
-		const end = async (...actions) => {
-			if (over) return;
-			over = true;
-			signal?.removeEventListener("abort", abort);
-			const [failed, error] = actions.shift();
-			let [rejected, reason] = [failed, error];
-			for (const action of actions) {
-				try {
-					await action();
-				} catch (e) {
-					if (!rejected) [rejected, reason] = [true, e];
-				}
-			}
-			reader.releaseLock();
-			writer.releaseLock();
-			if (rejected) reject(reason);
-			else resolve();
-		};
-		const stop = (error) => !preventCancel && reader.cancel(error);
-		const fail = (error) => !preventAbort && writer.abort(error);
-		const abort = () => end([true, signal.reason], () => fail(signal.reason), () => stop(signal.reason));
-		if (signal?.aborted) return abort();
-		signal?.addEventListener("abort", abort);
-		writer.closed.then(
-			() => end([true, new TypeError("pipeTo: the target is closed")], () => stop(new TypeError("pipeTo: the target is closed"))),
-			(e) => end([true, e], () => stop(e)),
-		);
-		const broken = (e) => end([true, e], () => written.catch(nothing), () => fail(e));
-		reader.closed.catch(broken);
-		const step = async () => {
-			try {
-				for (;;) {
-					await writer.ready;
-					if (over) return;
-					const { value, done } = await reader.read();
-					if (over) return;
-					if (done) break;
-					written = quiet(writer.write(value));
-				}
-			} catch (e) {
-				return; // one of the above tells
-			}
-			end([false], () => written, () => !preventClose && writer.close());
-		};
-		step();
-	});
-
 	// each gives every chunk to write, waits for what that returns, and returns what
 	// done returns.
 	const each = async (stream, write, done) => {
@@ -462,8 +391,8 @@
 	};
 
 	return {
-		ReadableStream, ReadableStreamDefaultReader, tee, each,
-		quiet, deferred, call, member, watermark, weigh,
+		ReadableStream, ReadableStreamDefaultReader, ReadableStreamDefaultController, tee, each,
+		quiet, deferred, attempt, method, strategyOf, weigh, sinks, peek,
 		// of returns a stream of a source of Go's.
 		of(source) {
 			const stream = new ReadableStream({

@@ -2,7 +2,7 @@
 // TransformStream and what belongs to them. They are written in JavaScript, which a
 // VM runs when it first needs one; Go code can make streams of its own data, and
 // read those of scripts. There are no byte streams with buffers of their readers
-// (BYOB), and what is piped is not aborted through a signal of the controller.
+// (BYOB).
 package stream
 
 import (
@@ -23,6 +23,9 @@ import (
 //go:embed readable.js
 var readableSource string
 
+//go:embed pipe.js
+var pipeSource string
+
 //go:embed writable.js
 var writableSource string
 
@@ -31,7 +34,9 @@ var transformSource string
 
 // They are the parts of the package, each of which needs those before it.
 var (
+	piping   = native.NewScript("pipeTo", pipeSource, nil)
 	readable = native.NewScript("ReadableStream", readableSource, native.Needs(
+		js.Export{Name: "piping", New: func(vm *js.VM) goja.Value { return piping.Object(vm) }},
 		native.Function("pull", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value { return sourceArg(call).pull(vm) }),
 		native.Function("cancel", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value {
 			_ = sourceArg(call).Close() // all that matters is told by reading
@@ -52,9 +57,9 @@ var (
 // Globals are the classes.
 func Globals() []js.Global {
 	return slices.Concat(
-		readable.Exports("ReadableStream", "ReadableStreamDefaultReader"),
-		writable.Exports("WritableStream", "WritableStreamDefaultWriter"),
-		transform.Exports("TransformStream", "TextEncoderStream", "TextDecoderStream", "CountQueuingStrategy", "ByteLengthQueuingStrategy"),
+		readable.Exports("ReadableStream", "ReadableStreamDefaultReader", "ReadableStreamDefaultController"),
+		writable.Exports("WritableStream", "WritableStreamDefaultWriter", "WritableStreamDefaultController"),
+		transform.Exports("TransformStream", "TransformStreamDefaultController", "TextEncoderStream", "TextDecoderStream", "CountQueuingStrategy", "ByteLengthQueuingStrategy"),
 		compression.Exports("CompressionStream", "DecompressionStream"),
 	)
 }

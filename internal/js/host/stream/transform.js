@@ -1,26 +1,84 @@
 // TransformStream and the transformations that come with it.
-(function ({ ReadableStream, deferred, call, member }, { WritableStream, fail }) {
-	class TransformStreamDefaultController {
-		#readable;
-		#hooks;
+(function ({ ReadableStream, deferred, attempt, method, peek: sourceOf }, { WritableStream, peek: sinkOf }) {
+	// State connects the two sides of a TransformStream.
+	class State {
+		source; // the state of the readable side
+		sink; // the state of the writable side
+		wanted = deferred(); // pending while the readable side is full, else null
+		finishing = null; // the promise of flush or cancel, of which only one runs
 
-		constructor(readable, hooks) {
-			this.#readable = readable;
-			this.#hooks = hooks;
+		constructor(transformer) {
+			this.transformer = transformer;
+			this.controller = new TransformStreamDefaultController(this);
 		}
 
-		get desiredSize() { return this.#readable.desiredSize; }
+		resume() {
+			this.wanted?.resolve();
+			this.wanted = null;
+		}
+
+		stopWriting(error) {
+			this.sink.fail(error);
+			this.resume();
+		}
+
+		fail(error) {
+			this.source.fail(error);
+			this.stopWriting(error);
+		}
 
 		enqueue(chunk) {
-			this.#hooks.full();
-			this.#readable.enqueue(chunk);
+			const { source } = this;
+			if (source.closing || source.state !== "readable") throw new TypeError("enqueue: the stream is closed");
+			try {
+				source.enqueue(chunk);
+			} catch (e) {
+				this.stopWriting(e);
+				throw source.error;
+			}
+			if (!source.wanting) this.wanted ??= deferred();
 		}
 
-		error(e) { this.#hooks.error(e); }
+		close() {
+			if (!this.source.closing && this.source.state === "readable") this.source.close();
+		}
+
+		write(chunk) {
+			const transform = () => {
+				if (this.sink.failed) throw this.sink.error;
+				return attempt(this.transformer.transform, chunk, this.controller).catch((e) => { this.fail(e); throw e; });
+			};
+			return this.wanted ? this.wanted.promise.then(transform) : transform();
+		}
+
+		// finish runs flush or cancel, and then ends the other side: by end if that went well, else by fail.
+		finish(callback, argument, other, end, fail) {
+			if (!this.finishing) {
+				this.finishing = deferred();
+				this.finishing.resolve(attempt(callback, argument).then(() => {
+					if (other.state === "errored") throw other.error;
+					end();
+				}, (e) => { fail(e); throw e; }));
+			}
+			return this.finishing.promise;
+		}
+	}
+
+	class TransformStreamDefaultController {
+		#state;
+
+		constructor(state) {
+			if (!(state instanceof State)) throw new TypeError("Illegal constructor");
+			this.#state = state;
+		}
+
+		get desiredSize() { return this.#state.source.desired; }
+		enqueue(chunk) { this.#state.enqueue(chunk); }
+		error(e) { this.#state.fail(e); }
 
 		terminate() {
-			this.#readable.close();
-			this.#hooks.stop(new TypeError("the transformation has ended"));
+			this.#state.close();
+			this.#state.stopWriting(new TypeError("the transformation has ended"));
 		}
 	}
 
@@ -32,66 +90,26 @@
 			if (transformer !== undefined && (transformer === null || typeof transformer !== "object")) {
 				throw new TypeError("TransformStream: expected an object with start, transform and flush");
 			}
-			for (const name of ["start", "transform", "flush", "cancel"]) member(transformer, name, "TransformStream");
-			let readable;
-			let wanted = deferred(); // resolved when there is room for more
-			let stopped = false;
-			const stop = (e) => {
-				stopped = true;
-				fail(this.#writable, e);
-				wanted.resolve();
-			};
-			const error = (e) => {
-				readable.error(e);
-				stop(e);
-			};
+			const [cancel, flush, start, transform = (chunk) => state.enqueue(chunk)] =
+				["cancel", "flush", "start", "transform"].map((name) => method(transformer, name, "TransformStream"));
+			const state = new State({ transform });
 			const started = deferred();
-			this.#readable = new ReadableStream({
-				start(c) { readable = c; return started.promise; },
-				pull() { wanted.resolve(); },
-				async cancel(reason) {
-					if (stopped) return;
-					try {
-						await call(transformer, "cancel", reason);
-					} finally {
-						stop(reason);
-					}
-				},
-			}, { highWaterMark: 0, ...readableStrategy });
-			const controller = new TransformStreamDefaultController(readable, { error, stop, full() { wanted = deferred(); } });
+			const failSource = (e) => state.source.fail(e);
+			const failSink = (e) => state.stopWriting(e);
 			this.#writable = new WritableStream({
-				start() { return started.promise; },
-				async write(chunk) {
-					await wanted.promise;
-					if (stopped) return;
-					try {
-						if (transformer?.transform) await transformer.transform(chunk, controller);
-						else controller.enqueue(chunk);
-					} catch (e) {
-						error(e);
-						throw e;
-					}
-				},
-				async close() {
-					try {
-						await call(transformer, "flush", controller);
-					} catch (e) {
-						error(e);
-						throw e;
-					}
-					if (!stopped) readable.close();
-				},
-				async abort(reason) {
-					stopped = true;
-					wanted.resolve();
-					try {
-						await call(transformer, "cancel", reason);
-					} finally {
-						readable.error(reason);
-					}
-				},
+				start: () => started.promise,
+				write: (chunk) => state.write(chunk),
+				close: () => state.finish(flush, state.controller, state.source, () => state.close(), failSource),
+				abort: (reason) => state.finish(cancel, reason, state.source, () => failSource(reason), failSource),
 			}, writableStrategy);
-			started.resolve(transformer?.start?.(controller));
+			this.#readable = new ReadableStream({
+				start: () => started.promise,
+				pull: () => state.resume(),
+				cancel: (reason) => state.finish(cancel, reason, state.sink, () => failSink(reason), failSink),
+			}, { highWaterMark: readableStrategy?.highWaterMark ?? 0, size: method(readableStrategy, "size", "TransformStream") });
+			state.sink = sinkOf(this.#writable);
+			state.source = sourceOf(this.#readable);
+			started.resolve(start?.(state.controller));
 		}
 
 		get readable() { return this.#readable; }
@@ -105,7 +123,7 @@
 			let high = ""; // half of a character, that the chunk before ended in
 			super({
 				transform(chunk, controller) {
-					let text = high + chunk;
+					let text = high + String(chunk);
 					const last = text.charCodeAt(text.length - 1);
 					high = last >= 0xd800 && last <= 0xdbff ? text.slice(-1) : "";
 					if (high) text = text.slice(0, -1);
@@ -151,5 +169,5 @@
 		size(chunk) { return chunk.byteLength; }
 	}
 
-	return { TransformStream, TextEncoderStream, TextDecoderStream, CountQueuingStrategy, ByteLengthQueuingStrategy };
+	return { TransformStream, TransformStreamDefaultController, TextEncoderStream, TextDecoderStream, CountQueuingStrategy, ByteLengthQueuingStrategy };
 })

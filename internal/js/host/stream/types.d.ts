@@ -15,6 +15,7 @@ interface ReadableStreamDefaultController<T = any> {
 	close(): void;
 	error(reason?: unknown): void;
 }
+declare var ReadableStreamDefaultController: { readonly prototype: ReadableStreamDefaultController };
 
 /** The source of a ReadableStream's chunks. */
 interface UnderlyingSource<T = any> {
@@ -64,8 +65,11 @@ declare var ReadableStream: {
 };
 
 interface WritableStreamDefaultController {
+	/** Aborted as soon as the stream is, so that a running write can stop. */
+	readonly signal: AbortSignal;
 	error(reason?: unknown): void;
 }
+declare var WritableStreamDefaultController: { readonly prototype: WritableStreamDefaultController };
 
 /** The destination of a WritableStream's chunks. */
 interface UnderlyingSink<T = any> {
@@ -104,6 +108,7 @@ interface TransformStreamDefaultController<T = any> {
 	/** Ends both sides. */
 	terminate(): void;
 }
+declare var TransformStreamDefaultController: { readonly prototype: TransformStreamDefaultController };
 
 interface Transformer<I = any, O = any> {
 	start?(controller: TransformStreamDefaultController<O>): unknown;
