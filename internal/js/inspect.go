@@ -101,6 +101,11 @@ func (in *inspector) object(o *goja.Object, depth int) {
 		in.function(o)
 		return
 	}
+	if data, ok := InstanceData(o).(Inspected); ok {
+		in.WriteString(className(o) + " ")
+		in.value(data.Inspect(), depth)
+		return
+	}
 	t := o.ExportType()
 	if t != nil && t.Implements(inspectedType) {
 		in.WriteString(className(o) + " ")

@@ -120,7 +120,7 @@
 
 		static internals() {
 			return {
-				is: (v) => typeof v === "object" && v !== null && #aborted in v,
+				is: (v) => v instanceof AbortSignal && #aborted in v,
 				abort(signal, reason = host.exception("AbortError", "The operation was aborted.")) {
 					if (signal.#aborted) return;
 					signal.#aborted = true;

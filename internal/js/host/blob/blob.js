@@ -29,7 +29,7 @@
 		get [Symbol.toStringTag]() { return "Blob"; }
 
 		static internals() {
-			return { isBlob: (v) => typeof v === "object" && v !== null && #data in v, data: (blob) => blob.#data };
+			return { isBlob: (v) => v instanceof Blob && #data in v, data: (blob) => blob.#data };
 		}
 	}
 	const { isBlob, data } = Blob.internals();

@@ -8,7 +8,6 @@ import (
 	"mime"
 	"mime/multipart"
 	"net/textproto"
-	"net/url"
 	"strings"
 
 	"github.com/dop251/goja"
@@ -57,7 +56,7 @@ func Form(vm *js.VM, data []byte, kind string) goja.Value {
 	case err == nil && media == "application/x-www-form-urlencoded":
 		for pair := range strings.SplitSeq(string(data), "&") {
 			if name, value, _ := strings.Cut(pair, "="); pair != "" {
-				native.Invoke(add, form, text(decode(name)), text(decode(value)))
+				native.Invoke(add, form, text(native.FormDecode(name)), text(native.FormDecode(value)))
 			}
 		}
 		return form
@@ -88,12 +87,4 @@ func Form(vm *js.VM, data []byte, kind string) goja.Value {
 		}
 		native.Invoke(add, form, text(unescape.Replace(name)), value)
 	}
-}
-
-// decode reads a name or a value of a query. What is no escape stands for itself.
-func decode(s string) string {
-	if text, err := url.QueryUnescape(s); err == nil {
-		return native.UTF8([]byte(text))
-	}
-	return strings.ReplaceAll(s, "+", " ")
 }

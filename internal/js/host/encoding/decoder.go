@@ -2,14 +2,18 @@ package encoding
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/dop251/goja"
 	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/text/transform"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
@@ -19,19 +23,36 @@ import (
 // it as it may go on, unless this is the end, and whether all of it made sense.
 type charset struct {
 	name   string
-	labels []string
 	decode func(data []byte, end bool) (text string, rest []byte, ok bool)
 	bom    bool // whether text may begin with a byte order mark
 }
 
-var charsets = []charset{
-	{"utf-8", []string{"utf-8", "utf8", "unicode-1-1-utf-8", "unicode11utf8", "unicode20utf8", "x-unicode20utf8"}, decodeUTF8, true},
-	{"utf-16le", []string{"utf-16le", "utf-16", "ucs-2", "unicode", "iso-10646-ucs-2", "csunicode", "unicodefeff"}, decodeUTF16(binary.LittleEndian), true},
-	{"utf-16be", []string{"utf-16be", "unicodefffe"}, decodeUTF16(binary.BigEndian), true},
-	{"windows-1252", []string{
-		"windows-1252", "latin1", "iso-8859-1", "iso8859-1", "iso_8859-1", "ascii", "us-ascii", "ansi_x3.4-1968",
-		"cp1252", "cp819", "csisolatin1", "ibm819", "iso-ir-100", "iso88591", "iso_8859-1:1987", "l1", "x-cp1252",
-	}, decodeWindows1252, false},
+// newCharset returns the charset for a label of the Encoding standard, or nil.
+func newCharset(label string) *charset {
+	if strings.ContainsFunc(label, func(r rune) bool { return r > unicode.MaxASCII || r == '\v' }) {
+		return nil // htmlindex would trim or fold it
+	}
+	enc, err := htmlindex.Get(label)
+	if err != nil {
+		return nil
+	}
+	name, _ := htmlindex.Name(enc) // it knows what Get returns
+	switch name {
+	case "replacement":
+		return nil
+	case "utf-8":
+		return &charset{name, decodeUTF8, true}
+	case "utf-16le":
+		return &charset{name, decodeUTF16(binary.LittleEndian), true}
+	case "utf-16be":
+		return &charset{name, decodeUTF16(binary.BigEndian), true}
+	case "iso-8859-8-i":
+		enc = charmap.ISO8859_8
+	}
+	if table, ok := enc.(*charmap.Charmap); ok {
+		return &charset{name, decodeSingleByte(table), false}
+	}
+	return &charset{name, decodeMultiByte(enc.NewDecoder()), false}
 }
 
 func decodeUTF8(data []byte, end bool) (text string, rest []byte, ok bool) {
@@ -67,16 +88,38 @@ func decodeUTF16(order binary.ByteOrder) func(data []byte, end bool) (text strin
 	}
 }
 
-func decodeWindows1252(data []byte, _ bool) (text string, rest []byte, ok bool) {
-	var b strings.Builder
-	for _, c := range data {
-		r := charmap.Windows1252.DecodeByte(c)
-		if r == utf8.RuneError { // to browsers the five that have no meaning mean themselves
-			r = rune(c)
+func decodeSingleByte(table *charmap.Charmap) func(data []byte, end bool) (text string, rest []byte, ok bool) {
+	return func(data []byte, _ bool) (text string, rest []byte, ok bool) {
+		var b strings.Builder
+		ok = true
+		for _, c := range data {
+			r := table.DecodeByte(c)
+			if r == utf8.RuneError && c < 0xa0 { // the standard maps these to the C1 controls
+				r = rune(c)
+			}
+			ok = ok && r != utf8.RuneError
+			b.WriteRune(r)
 		}
-		b.WriteRune(r)
+		return b.String(), nil, ok
 	}
-	return b.String(), nil, true
+}
+
+// decodeMultiByte decodes with t, which keeps the state of ISO-2022-JP from one chunk to the next.
+func decodeMultiByte(t transform.Transformer) func(data []byte, end bool) (text string, rest []byte, ok bool) {
+	return func(data []byte, end bool) (text string, rest []byte, ok bool) {
+		var b strings.Builder
+		var buf [4096]byte
+		for err := transform.ErrShortDst; errors.Is(err, transform.ErrShortDst); {
+			var written, read int
+			written, read, err = t.Transform(buf[:], data, end)
+			b.Write(buf[:written])
+			data = data[read:]
+		}
+		if end {
+			t.Reset()
+		}
+		return b.String(), data, !strings.ContainsRune(b.String(), utf8.RuneError)
+	}
 }
 
 // decoder is an object of class TextDecoder.
@@ -116,18 +159,13 @@ func newTextDecoder(vm *js.VM) any {
 
 func charsetOf(vm *js.VM, v goja.Value) *charset {
 	if goja.IsUndefined(v) {
-		return &charsets[0]
+		return &charset{"utf-8", decodeUTF8, true}
 	}
-	label := strings.ToLower(strings.Trim(v.String(), "\t\n\f\r "))
-	var known []string
-	for i := range charsets {
-		if slices.Contains(charsets[i].labels, label) {
-			return &charsets[i]
-		}
-		known = append(known, charsets[i].name)
+	c := newCharset(v.String())
+	if c == nil {
+		vm.Throw(&js.RangeError{Message: fmt.Sprintf("TextDecoder: the encoding %q is not supported, expected a label such as utf-8, latin1 or shift_jis", v.String())})
 	}
-	vm.Throw(&js.RangeError{Message: fmt.Sprintf("TextDecoder: the encoding %q is not supported, expected one of %s", label, strings.Join(known, ", "))})
-	return nil
+	return c
 }
 
 // decode is decode(data, {stream}).

@@ -1,6 +1,4 @@
-// Package encoding has the globals atob, btoa, TextEncoder and TextDecoder. Of the
-// encodings of browsers TextDecoder knows UTF-8, UTF-16 and windows-1252, which is
-// what they take latin1 for; it refuses the labels of others.
+// Package encoding has the globals atob, btoa, TextEncoder and TextDecoder.
 package encoding
 
 import (

@@ -26,7 +26,7 @@ func TestGlobals(t *testing.T) {
 		"encodeInto":             {Code: `const b = new Uint8Array(4); const r = new TextEncoder().encodeInto("a€€", b); return [r.read, r.written, Array.from(b)]`, Want: `[2,4,[97,226,130,172]]`},
 		"TextDecoder":            {Code: `const d = new TextDecoder(); return [d.decode(new Uint8Array([97, 195, 188])), d.decode(new Uint8Array([0xef, 0xbb, 0xbf, 98]).buffer), d.decode(), d.decode(new Uint8Array([255])), d.encoding]`, Want: `["aü","b","","�","utf-8"]`},
 		"TextDecoder, fatal":     {Code: `new TextDecoder("utf-8", { fatal: true }).decode(new Uint8Array([255]))`, Err: `TypeError: decode: the bytes are not valid UTF-8`},
-		"TextDecoder, of others": {Code: `new TextDecoder("big5")`, Err: `RangeError: TextDecoder: the encoding "big5" is not supported, expected one of utf-8, utf-16le, utf-16be, windows-1252`},
+		"TextDecoder, of others": {Code: `new TextDecoder("utf-7")`, Err: `RangeError: TextDecoder: the encoding "utf-7" is not supported, expected a label such as utf-8, latin1 or shift_jis`},
 		"TextDecoder, legacy":    {Code: `const d = new TextDecoder(" Latin1 "); return [Array.from(d.decode(new Uint8Array([65, 0x80, 0x81, 0xff])), c => c.charCodeAt(0)), d.encoding]`, Want: `[[65,8364,129,255],"windows-1252"]`},
 		"TextDecoder, UTF-16":    {Code: `return [new TextDecoder("utf-16").decode(new Uint8Array([0xff, 0xfe, 65, 0, 0x34, 0xd8, 0x1e, 0xdd])), new TextDecoder("utf-16be").decode(new Uint8Array([0, 65, 0xd8, 0x34])), new TextDecoder("utf-16le").decode(new Uint8Array([65, 0, 66]))]`, Want: `["A𝄞","A�","A�"]`},
 		"UTF-16, fatal":          {Code: `new TextDecoder("utf-16le", { fatal: true }).decode(new Uint8Array([0x34, 0xd8]))`, Err: `TypeError: decode: the bytes are not valid UTF-16LE`},

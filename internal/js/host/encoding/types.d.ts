@@ -22,6 +22,6 @@ interface TextDecoder {
 }
 declare var TextDecoder: {
 	readonly prototype: TextDecoder;
-	/** Encodings are utf-8, the default, utf-16le, utf-16be and windows-1252, which is also called latin1. */
+	/** Takes any label of the Encoding standard, such as utf-8 (the default), utf-16le, latin1 or shift_jis. */
 	new (encoding?: string, options?: { fatal?: boolean; ignoreBOM?: boolean }): TextDecoder;
 };

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/dop251/goja"
 
@@ -226,7 +225,7 @@ var methods = map[string]native.Method[*classes]{
 	"blob":        readsTyped(blob.New),
 	"formData":    readsTyped(blob.Form),
 	"text": reads(func(vm *js.VM, data []byte) goja.Value {
-		return vm.Runtime().ToValue(strings.ToValidUTF8(strings.TrimPrefix(string(data), "\ufeff"), "\ufffd"))
+		return vm.Runtime().ToValue(native.UTF8(bytes.TrimPrefix(data, []byte("\ufeff"))))
 	}),
 	"json": reads(func(vm *js.VM, data []byte) goja.Value {
 		return native.ParseJSON(vm, bytes.TrimPrefix(data, []byte("\ufeff")))

@@ -2,7 +2,6 @@ package fetch
 
 import (
 	"net/http"
-	"slices"
 
 	"github.com/dop251/goja"
 
@@ -74,11 +73,10 @@ type message struct {
 	c      *classes
 	header http.Header
 	view   headers.View
-	body   *body        // nil if there is none
-	extra  *goja.Object // what a script has added; nil if nothing
+	body   *body // nil if there is none
 }
 
-// get returns a property that both have, or one that a script has added.
+// get returns a property that both have.
 func (m *message) get(key string) goja.Value {
 	switch key {
 	case "headers":
@@ -91,39 +89,15 @@ func (m *message) get(key string) goja.Value {
 	case "bodyUsed":
 		return m.c.vm.Runtime().ToValue(m.body.used(m.c.vm))
 	}
-	if m.extra != nil {
-		return m.extra.Get(key)
-	}
 	return nil
 }
 
-// set adds a property. Those that have a meaning cannot be set.
-func (m *message) set(kind string, keys []string, key string, v goja.Value) bool {
-	if key == "body" || slices.Contains(keys, key) {
+// set throws for a property of the message, which is read-only, and declines any other.
+func (m *message) set(kind string, has bool, key string) bool {
+	if has {
 		m.c.vm.ThrowType("%s of a %s cannot be set", key, kind)
 	}
-	if m.extra == nil {
-		m.extra = m.c.vm.Runtime().CreateObject(nil)
-	}
-	return m.extra.Set(key, v) == nil
-}
-
-func (m *message) has(keys []string, key string) bool {
-	return key == "body" || slices.Contains(keys, key) || m.extra != nil && m.extra.Get(key) != nil
-}
-
-func (m *message) delete(keys []string, key string) bool {
-	if m.extra != nil {
-		_ = m.extra.Delete(key)
-	}
-	return key != "body" && !slices.Contains(keys, key)
-}
-
-func (m *message) keys(keys []string) []string {
-	if m.extra == nil {
-		return keys
-	}
-	return slices.Concat(keys, m.extra.Keys())
+	return false
 }
 
 // messageOf finds the message that a method was called on.

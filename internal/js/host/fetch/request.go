@@ -1,16 +1,15 @@
 package fetch
 
 import (
-	"errors"
 	"io"
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/dop251/goja"
-	weburl "github.com/nlnwa/whatwg-url/url"
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -66,17 +65,19 @@ func (r *Request) newSignal() *goja.Object {
 	return signal
 }
 
-// Set implements goja.DynamicObject: what a request does not have itself is kept.
-func (r *Request) Set(key string, v goja.Value) bool { return r.set("request", requestKeys, key, v) }
+// Set implements goja.DynamicObject.
+func (r *Request) Set(key string, _ goja.Value) bool { return r.set("request", r.Has(key), key) }
 
 // Has implements goja.DynamicObject.
-func (r *Request) Has(key string) bool { return r.has(requestKeys, key) }
+func (r *Request) Has(key string) bool {
+	return key == "body" || key == "signal" || slices.Contains(requestKeys, key)
+}
 
 // Delete implements goja.DynamicObject.
-func (r *Request) Delete(key string) bool { return r.delete(requestKeys, key) }
+func (r *Request) Delete(key string) bool { return !r.Has(key) }
 
 // Keys implements goja.DynamicObject.
-func (r *Request) Keys() []string { return r.keys(requestKeys) }
+func (r *Request) Keys() []string { return requestKeys }
 
 // readRequest reads the arguments of fetch and of the class Request. It throws for
 // what cannot be sent. The body of a Request among them is used from then on.
@@ -282,25 +283,4 @@ func (c *classes) saw(r *Request) {
 // came tells whether the request of the running call came with that Host.
 func (c *classes) came(host string) bool {
 	return c.incoming.call == c.vm.Call() && c.incoming.host == host
-}
-
-var (
-	errNoURL  = errors.New("expected an absolute one that begins with http:// or https://")
-	errScheme = errors.New("expected one that begins with http:// or https://")
-)
-
-// parseURL reads a URL as browsers do.
-func parseURL(raw string) (*url.URL, error) {
-	parsed, err := weburl.Parse(raw)
-	if err != nil {
-		return nil, errNoURL
-	}
-	if s := parsed.Scheme(); s != "http" && s != "https" {
-		return nil, errScheme
-	}
-	u, err := url.Parse(parsed.Href(false))
-	if err != nil {
-		return nil, errNoURL
-	}
-	return u, nil
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/dop251/goja"
 
@@ -53,24 +54,22 @@ func (r *Response) Get(key string) goja.Value {
 	return r.get(key)
 }
 
-func (r *Response) names() []string {
+// Keys implements goja.DynamicObject.
+func (r *Response) Keys() []string {
 	if r.x != nil {
 		return fetchedKeys
 	}
 	return responseKeys
 }
 
-// Set implements goja.DynamicObject: what a response does not have itself is kept.
-func (r *Response) Set(key string, v goja.Value) bool { return r.set("response", r.names(), key, v) }
+// Set implements goja.DynamicObject.
+func (r *Response) Set(key string, _ goja.Value) bool { return r.set("response", r.Has(key), key) }
 
 // Has implements goja.DynamicObject.
-func (r *Response) Has(key string) bool { return r.has(r.names(), key) }
+func (r *Response) Has(key string) bool { return key == "body" || slices.Contains(r.Keys(), key) }
 
 // Delete implements goja.DynamicObject.
-func (r *Response) Delete(key string) bool { return r.delete(r.names(), key) }
-
-// Keys implements goja.DynamicObject.
-func (r *Response) Keys() []string { return r.keys(r.names()) }
+func (r *Response) Delete(key string) bool { return !r.Has(key) }
 
 // newResponse is the answer of an exchange as an object.
 func (c *classes) newResponse(x *exchange) goja.Value {
@@ -184,6 +183,12 @@ func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 	if native.Missing(target) {
 		c.vm.ThrowType("Response.redirect: expected a URL, got %s", native.TypeName(target))
 	}
-	r.header = http.Header{"Location": {headers.Line(target.String())}}
+	location := target.String()
+	if strings.ContainsFunc(location, func(c rune) bool { return c > unicode.MaxASCII }) {
+		if u, err := parseURL(location); err == nil { // a host needs Punycode, not escapes
+			location = u.String()
+		}
+	}
+	r.header = http.Header{"Location": {headers.Location(location)}}
 	return c.response.Object(r)
 }

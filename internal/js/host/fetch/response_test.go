@@ -26,7 +26,7 @@ func TestResponse(t *testing.T) {
 		"json, another type":    {Code: `return Response.json(1, { headers: { "content-type": "a/b" } }).headers.get("content-type")`, Want: `"a/b"`},
 		"json of undefined":     {Code: `Response.json()`, Err: `TypeError: Response.json: undefined cannot be written as JSON`},
 		"redirect":              {Code: `const r = Response.redirect("https://x.org/a", 301); return [r.status, r.headers.get("location"), r.body]`, Want: `[301,"https://x.org/a",null]`},
-		"redirect, relative":    {Code: `const r = Response.redirect("/a\r\nb"); return [r.status, r.headers.get("location")]`, Want: `[302,"/a  b"]`},
+		"redirect, relative":    {Code: `const r = Response.redirect("/a\r\nb"); return [r.status, r.headers.get("location")]`, Want: `[302,"/a%0D%0Ab"]`},
 		"redirect, status":      {Code: `return [301, 302, 303, 307, "308", undefined].map(status => Response.redirect("/a", status).status)`, Want: `[301,302,303,307,308,302]`},
 		"redirect, bad status":  {Code: `return [300, 304, 305, 399, 200, 302.5, "x"].map(status => { try { return Response.redirect("/a", status).status } catch (e) { return e.name } })`, Want: `["RangeError","RangeError","RangeError","RangeError","RangeError","RangeError","RangeError"]`},
 		"redirect, not by 304":  {Code: `Response.redirect("/a", 304)`, Err: `RangeError: Response.redirect: 304 is not a redirect status: expected 301, 302, 303, 307 or 308`},

@@ -1,6 +1,7 @@
 package headers
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -76,11 +77,24 @@ func Name(vm *js.VM, what string, v goja.Value) string {
 	return cacheOf(vm).name(what, v.String())
 }
 
-// Value is a value as it may stand in a header: text in one line. It throws for a
-// symbol, which has no text.
+// Value converts v to a header value: one line, without whitespace at either end. It throws for a symbol.
 func Value(vm *js.VM, v goja.Value) string {
 	refuseSymbol(vm, v)
-	return Line(native.Text(v))
+	return strings.Trim(Line(native.Text(v)), " \t")
+}
+
+// Location percent-encodes the bytes of a redirect target that a URI cannot have: spaces, control characters and
+// those beyond ASCII. Existing escapes stay.
+func Location(target string) string {
+	var b strings.Builder
+	for _, c := range []byte(strings.TrimSpace(target)) {
+		if c <= ' ' || c >= 0x7f {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return b.String()
 }
 
 func refuseSymbol(vm *js.VM, v goja.Value) {
@@ -135,7 +149,7 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 	if !native.Missing(obj.GetSymbol(goja.SymIterator)) {
 		vm.Runtime().ForOf(obj, func(item goja.Value) bool {
 			pair, ok := item.(*goja.Object)
-			if !ok || native.Missing(pair.Get("0")) || native.Missing(pair.Get("1")) {
+			if !ok || native.Missing(pair.Get("0")) || pair.Get("1") == nil {
 				vm.ThrowType("%s: expected pairs of name and value", what)
 			}
 			name := c.name(what, pair.Get("0").String())

@@ -56,9 +56,7 @@ func (class *Class[C]) Make(vm *js.VM, c C) *Made {
 
 // Object makes an object of the class.
 func (m *Made) Object(data goja.DynamicObject) *goja.Object {
-	obj := m.vm.Runtime().NewDynamicObject(data)
-	m.vm.Must(obj.SetPrototype(m.proto))
-	return obj
+	return m.vm.NewInstance(data, m.proto)
 }
 
 func symbol(vm *js.VM, obj *goja.Object, name *goja.Symbol, v goja.Value) {
@@ -67,14 +65,11 @@ func symbol(vm *js.VM, obj *goja.Object, name *goja.Symbol, v goja.Value) {
 
 // Data returns the Go data behind an object of a class, if v is one of type T.
 func Data[T goja.DynamicObject](v goja.Value) (data T, ok bool) {
-	obj, ok := v.(*goja.Object)
-	if ok && obj.ExportType() != reflect.TypeFor[T]() {
-		obj = dataObject(obj)
+	if obj, isObject := v.(*goja.Object); isObject && obj.ExportType() == reflect.TypeFor[T]() {
+		data, ok = obj.Export().(T)
+	} else {
+		data, ok = holder(v).(T)
 	}
-	if !ok || obj == nil || obj.ExportType() != reflect.TypeFor[T]() {
-		return data, false
-	}
-	data, ok = obj.Export().(T)
 	return data, ok
 }
 

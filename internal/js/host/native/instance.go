@@ -13,14 +13,13 @@ var inner = goja.NewSymbol("data") //nolint:gochecknoglobals // symbols are comp
 // Instance makes what the constructor of a class returns. class is that constructor, and properties
 // are what its objects have of themselves.
 //
-// A dynamic object cannot have private fields. An object of a subclass is thus a plain one, which has
-// the data in a property, and finds the properties of it in the prototype of the class.
+// An object of a subclass is a plain one, so that its fields are not passed to the data. It has the data in a
+// property, and finds the properties of it in the prototype of the class.
 func Instance(vm *js.VM, class *goja.Object, call goja.ConstructorCall, data goja.DynamicObject, properties []string) *goja.Object {
-	obj := vm.Runtime().NewDynamicObject(data)
 	if call.NewTarget == nil || call.NewTarget == class {
-		vm.Must(obj.SetPrototype(call.This.Prototype()))
-		return obj
+		return vm.NewInstance(data, call.This.Prototype())
 	}
+	obj := vm.Runtime().NewDynamicObject(data)
 	proto, _ := class.Get("prototype").(*goja.Object)
 	vm.Must(obj.SetPrototype(proto))
 	inherit(vm, proto, properties)
@@ -40,7 +39,7 @@ func inherit(vm *js.VM, proto *goja.Object, properties []string) {
 	hide(vm, proto, goja.Null())
 	for _, name := range properties {
 		get := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {
-			if obj := dataObject(call.This); obj != nil {
+			if obj := holder(call.This); obj != nil {
 				if v := obj.Get(name); v != nil {
 					return v
 				}
@@ -48,8 +47,8 @@ func inherit(vm *js.VM, proto *goja.Object, properties []string) {
 			return goja.Undefined()
 		})
 		set := vm.Func("set "+name, 1, func(call goja.FunctionCall) goja.Value {
-			if obj := dataObject(call.This); obj != nil {
-				Set(vm, obj, name, call.Argument(0))
+			if obj := holder(call.This); obj != nil && !obj.Set(name, call.Argument(0)) {
+				vm.ThrowType("%s cannot be set", name)
 			}
 			return goja.Undefined()
 		})
@@ -57,12 +56,18 @@ func inherit(vm *js.VM, proto *goja.Object, properties []string) {
 	}
 }
 
-// dataObject is the object with the Go data behind one of a subclass, or nil.
-func dataObject(v goja.Value) *goja.Object {
+// holder returns the Go data behind an object of a class or of a subclass, or nil.
+func holder(v goja.Value) goja.DynamicObject {
 	obj, ok := v.(*goja.Object)
 	if !ok {
 		return nil
 	}
-	data, _ := obj.GetSymbol(inner).(*goja.Object)
-	return data
+	if data := js.InstanceData(obj); data != nil {
+		return data
+	}
+	if hidden, ok := obj.GetSymbol(inner).(*goja.Object); ok {
+		data, _ := hidden.Export().(goja.DynamicObject)
+		return data
+	}
+	return nil
 }

@@ -1,6 +1,8 @@
 package native
 
 import (
+	"encoding/hex"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -34,4 +36,28 @@ func WellFormed(v goja.Value) bool {
 		}
 	}
 	return true
+}
+
+// FormDecode decodes a name or a value of application/x-www-form-urlencoded. A malformed escape stays as it is.
+func FormDecode(s string) string {
+	if !strings.ContainsAny(s, "%+") && utf8.ValidString(s) {
+		return s
+	}
+	b := make([]byte, 0, len(s))
+	for i := 0; i < len(s); i++ {
+		switch {
+		case s[i] == '+':
+			b = append(b, ' ')
+		case s[i] == '%' && i+2 < len(s):
+			if one, err := hex.AppendDecode(b, []byte(s[i+1:i+3])); err == nil {
+				b = one
+				i += 2
+				continue
+			}
+			b = append(b, '%')
+		default:
+			b = append(b, s[i])
+		}
+	}
+	return UTF8(b)
 }

@@ -76,7 +76,9 @@ func types() []js.Export {
 		{"isMap", func(_ *goja.Object, t reflect.Type) bool { return t == reflect.TypeFor[[][2]any]() }},
 		{"isNativeError", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "Error" }},
 		{"isPromise", func(_ *goja.Object, t reflect.Type) bool { return t == reflect.TypeFor[*goja.Promise]() }},
-		{"isProxy", func(_ *goja.Object, t reflect.Type) bool { return t == reflect.TypeFor[goja.Proxy]() }},
+		{"isProxy", func(obj *goja.Object, t reflect.Type) bool {
+			return t == reflect.TypeFor[goja.Proxy]() && js.InstanceData(obj) == nil
+		}},
 		{"isRegExp", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "RegExp" }},
 		{"isSet", func(obj *goja.Object, t reflect.Type) bool {
 			return t == reflect.TypeFor[[]any]() && obj.ClassName() != "Array"

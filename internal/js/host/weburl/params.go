@@ -1,7 +1,6 @@
 package weburl
 
 import (
-	"encoding/hex"
 	"net/url"
 	"slices"
 	"strings"
@@ -49,34 +48,10 @@ func parse(query string) []param {
 	for part := range strings.SplitSeq(query, "&") {
 		if part != "" {
 			name, value, _ := strings.Cut(part, "=")
-			list = append(list, param{unescape(name), unescape(value)})
+			list = append(list, param{native.FormDecode(name), native.FormDecode(value)})
 		}
 	}
 	return list
-}
-
-// unescape decodes percent-encoding; what is not encoded well stays as it is.
-func unescape(s string) string {
-	if strings.IndexByte(s, '%') < 0 && strings.IndexByte(s, '+') < 0 {
-		return s
-	}
-	b := make([]byte, 0, len(s))
-	for i := 0; i < len(s); i++ {
-		switch {
-		case s[i] == '+':
-			b = append(b, ' ')
-		case s[i] == '%' && i+2 < len(s):
-			if one, err := hex.AppendDecode(b, []byte(s[i+1:i+3])); err == nil {
-				b = one
-				i += 2
-				continue
-			}
-			b = append(b, '%')
-		default:
-			b = append(b, s[i])
-		}
-	}
-	return native.UTF8(b)
 }
 
 // escaper makes what Go does of forms what browsers do of them.
@@ -118,9 +93,7 @@ func (c *classes) paramsClass() *goja.Object {
 // newParams makes an object of the class.
 func (c *classes) newParams(p *params) *goja.Object {
 	proto, _ := c.paramsClass().Get("prototype").(*goja.Object)
-	obj := c.vm.Runtime().NewDynamicObject(p)
-	c.vm.Must(obj.SetPrototype(proto))
-	return obj
+	return c.vm.NewInstance(p, proto)
 }
 
 // paramsFrom reads what the constructor takes: text, pairs, or an object.

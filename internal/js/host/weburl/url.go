@@ -79,9 +79,7 @@ func (c *classes) urlClass() *goja.Object {
 		if err != nil {
 			return goja.Null()
 		}
-		obj := c.vm.Runtime().NewDynamicObject(&webURL{c: c, u: u})
-		c.vm.Must(obj.SetPrototype(proto))
-		return obj
+		return c.vm.NewInstance(&webURL{c: c, u: u}, proto)
 	}))
 	return c.url
 }
@@ -120,8 +118,7 @@ type webURL struct {
 	c      *classes
 	u      *url.Url
 	params *params
-	obj    *goja.Object          // the object over params
-	extra  map[string]goja.Value // what scripts have added
+	obj    *goja.Object // the object over params
 }
 
 var _ goja.DynamicObject = (*webURL)(nil)
@@ -162,7 +159,7 @@ func (w *webURL) Get(key string) goja.Value {
 	if part, ok := parts[key]; ok {
 		return rt.ToValue(part.get(w.u))
 	}
-	return w.extra[key]
+	return nil
 }
 
 // Set implements goja.DynamicObject. As in browsers, a value that does not fit
@@ -172,11 +169,7 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 		w.c.vm.ThrowType("URL.%s cannot be set", key)
 	}
 	if !slices.Contains(urlKeys, key) {
-		if w.extra == nil {
-			w.extra = map[string]goja.Value{}
-		}
-		w.extra[key] = v
-		return true
+		return false
 	}
 	text := v.String()
 	if key == "href" {
@@ -219,15 +212,10 @@ func origin(u *url.Url) string {
 }
 
 // Has implements goja.DynamicObject.
-func (w *webURL) Has(key string) bool {
-	return slices.Contains(urlKeys, key) || w.extra[key] != nil
-}
+func (w *webURL) Has(key string) bool { return slices.Contains(urlKeys, key) }
 
 // Delete implements goja.DynamicObject.
-func (w *webURL) Delete(key string) bool {
-	delete(w.extra, key)
-	return !w.Has(key)
-}
+func (w *webURL) Delete(key string) bool { return !w.Has(key) }
 
 // Keys implements goja.DynamicObject.
 func (w *webURL) Keys() []string { return urlKeys }

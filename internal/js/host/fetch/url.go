@@ -1,0 +1,56 @@
+package fetch
+
+import (
+	"errors"
+	"net/url"
+	"regexp"
+	"strings"
+
+	weburl "github.com/nlnwa/whatwg-url/url"
+)
+
+var (
+	errNoURL  = errors.New("expected an absolute one that begins with http:// or https://")
+	errScheme = errors.New("expected one that begins with http:// or https://")
+)
+
+// notInURI matches an escape, or a character that the URL standard leaves in a path or fragment and RFC 3986 forbids.
+var notInURI = regexp.MustCompile(`%[[:xdigit:]]{2}|[%|^]`)
+
+// parseURL reads a URL as browsers do.
+func parseURL(raw string) (*url.URL, error) {
+	parsed, err := weburl.Parse(raw)
+	if err != nil {
+		return nil, errNoURL
+	}
+	if s := parsed.Scheme(); s != "http" && s != "https" {
+		return nil, errScheme
+	}
+	rest, fragment, hasFragment := strings.Cut(parsed.Href(false), "#")
+	href, query, hasQuery := strings.Cut(rest, "?")
+	if href = escapeStrict(href); hasQuery {
+		href += "?" + query
+	}
+	if hasFragment {
+		href += "#" + escapeStrict(fragment)
+	}
+	u, err := url.Parse(href)
+	if err != nil {
+		return nil, errNoURL
+	}
+	return u, nil
+}
+
+// escapeStrict escapes what net/url does not keep. It rejects a lone %, and for the other characters it encodes the
+// decoded path again, which turns %2F into a slash.
+func escapeStrict(s string) string {
+	if !strings.ContainsAny(s, "%|^") {
+		return s
+	}
+	return notInURI.ReplaceAllStringFunc(s, func(match string) string {
+		if len(match) > 1 {
+			return match
+		}
+		return url.QueryEscape(match)
+	})
+}

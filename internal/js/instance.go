@@ -1,0 +1,171 @@
+package js
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/dop251/goja"
+)
+
+// instance is the target of a proxy over the Go data of a host object. goja's dynamic objects reject symbol keys,
+// property descriptors and private fields, all of which frameworks use on a Request or a URL. The proxy passes reads
+// through, and keeps what the data cannot hold in an ordinary object.
+type instance struct {
+	data  goja.DynamicObject
+	vm    *VM
+	proxy *goja.Object
+	own   *goja.Object    // nil until a script adds a property; its prototype is the target
+	names map[string]bool // the string keys of own, which take precedence over the data
+}
+
+// instanceTraps is the key of the traps in VM.Value. All instances of a VM share them.
+type instanceTraps struct{}
+
+// NewInstance returns an object whose properties are those of data, and to which scripts can add any others.
+// A new property is first offered to the Set method of data.
+func (vm *VM) NewInstance(data goja.DynamicObject, proto *goja.Object) *goja.Object {
+	i := &instance{data: data, vm: vm}
+	target := vm.rt.NewDynamicObject(i)
+	vm.Must(target.SetPrototype(proto))
+	traps := vm.Value(instanceTraps{}, newInstanceTraps).(*goja.ProxyTrapConfig)
+	i.proxy = vm.rt.ToValue(vm.rt.NewProxy(target, traps)).(*goja.Object)
+	return i.proxy
+}
+
+// InstanceData returns the data that NewInstance was given for obj, or nil.
+func InstanceData(obj *goja.Object) goja.DynamicObject {
+	p, ok := proxyOf(obj)
+	if !ok || p.Target() == nil || p.Target().ExportType() != reflect.TypeFor[*instance]() {
+		return nil
+	}
+	return instanceOf(p.Target()).data
+}
+
+func instanceOf(target *goja.Object) *instance { return target.Export().(*instance) }
+
+// reflect calls a function of Reflect.
+func (vm *VM) reflect(name string, args ...goja.Value) goja.Value {
+	return native(vm.builtin("Reflect").Get(name))(goja.FunctionCall{Arguments: args})
+}
+
+func newInstanceTraps(vm *VM) any {
+	// first is where the lookup of a property begins.
+	first := func(target *goja.Object) *goja.Object {
+		if own := instanceOf(target).own; own != nil {
+			return own
+		}
+		return target
+	}
+	return &goja.ProxyTrapConfig{
+		Set: func(target *goja.Object, key string, v, receiver goja.Value) bool {
+			if i := instanceOf(target); receiver == i.proxy && !i.names[key] && i.data.Has(key) {
+				return i.data.Set(key, v)
+			}
+			return vm.reflect("set", first(target), vm.rt.ToValue(key), v, receiver).ToBoolean()
+		},
+		DefineProperty: func(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
+			return instanceOf(target).defineString(target, key, d)
+		},
+		DefinePropertySym: func(target *goja.Object, key *goja.Symbol, d goja.PropertyDescriptor) bool {
+			return instanceOf(target).define(target, key, d)
+		},
+		GetSym: func(target *goja.Object, key *goja.Symbol, receiver goja.Value) goja.Value {
+			return vm.reflect("get", first(target), key, receiver)
+		},
+		SetSym: func(target *goja.Object, key *goja.Symbol, v, receiver goja.Value) bool {
+			return vm.reflect("set", first(target), key, v, receiver).ToBoolean()
+		},
+		HasSym: func(target *goja.Object, key *goja.Symbol) bool {
+			return vm.reflect("has", first(target), key).ToBoolean()
+		},
+		DeletePropertySym: func(target *goja.Object, key *goja.Symbol) bool {
+			return first(target).DeleteSymbol(key) == nil
+		},
+		GetOwnPropertyDescriptorSym: func(target *goja.Object, key *goja.Symbol) goja.PropertyDescriptor {
+			d, ok := vm.reflect("getOwnPropertyDescriptor", first(target), key).(*goja.Object)
+			if !ok {
+				return goja.PropertyDescriptor{}
+			}
+			return goja.PropertyDescriptor{
+				Value: d.Get("value"), Getter: d.Get("get"), Setter: d.Get("set"),
+				Writable: flagOf(d.Get("writable")), Enumerable: flagOf(d.Get("enumerable")),
+				Configurable: goja.FLAG_TRUE, // a proxy may report nothing else for a property that its target lacks
+			}
+		},
+	}
+}
+
+func flagOf(v goja.Value) goja.Flag {
+	if v == nil {
+		return goja.FLAG_NOT_SET
+	}
+	return goja.ToFlag(v.ToBoolean())
+}
+
+// defineString defines a property with a string key. An assignment of a new property also ends here.
+func (i *instance) defineString(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
+	assigned := d.Writable.Bool() && d.Enumerable.Bool() && d.Configurable.Bool() && d.Value != nil
+	if assigned && !i.names[key] && !i.data.Has(key) && i.data.Set(key, d.Value) {
+		return true
+	}
+	if !i.define(target, i.vm.rt.ToValue(key), d) {
+		return false
+	}
+	i.names[key] = true
+	return true
+}
+
+func (i *instance) define(target *goja.Object, key goja.Value, d goja.PropertyDescriptor) bool {
+	rt := i.vm.rt
+	if i.own == nil {
+		i.own, i.names = rt.CreateObject(target), map[string]bool{}
+	}
+	fields := rt.CreateObject(nil)
+	for name, v := range map[string]goja.Value{"value": d.Value, "get": d.Getter, "set": d.Setter} {
+		if v != nil {
+			i.vm.Must(fields.Set(name, v))
+		}
+	}
+	for name, flag := range map[string]goja.Flag{"writable": d.Writable, "enumerable": d.Enumerable, "configurable": d.Configurable} {
+		if flag != goja.FLAG_NOT_SET {
+			i.vm.Must(fields.Set(name, flag.Bool()))
+		}
+	}
+	return i.vm.reflect("defineProperty", i.own, key, fields).ToBoolean()
+}
+
+// Get implements goja.DynamicObject.
+func (i *instance) Get(key string) goja.Value {
+	if i.names[key] {
+		return i.vm.reflect("get", i.own, i.vm.rt.ToValue(key), i.proxy)
+	}
+	return i.data.Get(key)
+}
+
+// Set implements goja.DynamicObject. Assignments go through the traps instead.
+func (i *instance) Set(string, goja.Value) bool { return false }
+
+// Has implements goja.DynamicObject.
+func (i *instance) Has(key string) bool { return i.names[key] || i.data.Has(key) }
+
+// Delete implements goja.DynamicObject.
+func (i *instance) Delete(key string) bool {
+	if !i.names[key] {
+		return i.data.Delete(key)
+	}
+	if i.own.Delete(key) != nil {
+		return false
+	}
+	delete(i.names, key)
+	return true
+}
+
+// Keys implements goja.DynamicObject.
+func (i *instance) Keys() []string {
+	keys := i.data.Keys()
+	if len(i.names) == 0 {
+		return keys
+	}
+	added := slices.DeleteFunc(i.own.Keys(), i.data.Has)
+	return slices.Concat(keys, added)
+}
