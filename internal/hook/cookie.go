@@ -68,6 +68,21 @@ func cookiesOf(h http.Header) []*http.Cookie {
 	return list
 }
 
+// setCookiesOf reads the cookies that a response sets. Like cookiesOf, it takes all names and values that browsers keep.
+func setCookiesOf(h http.Header) []*http.Cookie {
+	var list []*http.Cookie
+	for _, line := range h["Set-Cookie"] {
+		pair, attributes, _ := strings.Cut(line, ";")
+		name, value, found := strings.Cut(pair, "=")
+		cookie, err := http.ParseSetCookie("name=;" + attributes)
+		if name = strings.TrimSpace(name); found && name != "" && err == nil {
+			cookie.Name, cookie.Value = name, unquote(strings.TrimSpace(value))
+			list = append(list, cookie)
+		}
+	}
+	return list
+}
+
 // cookieText drops the bytes that no attribute of a cookie may have.
 func cookieText(s string) string {
 	return strings.Map(func(r rune) rune {

@@ -140,7 +140,7 @@ func (f *frame) redirectTo(target string, status int) {
 		f.vm.ThrowType("response.redirect: the response has been sent")
 	}
 	h := s.w.Header()
-	location := escapeTarget(resolveTarget(s.r.URL.EscapedPath(), target))
+	location := headers.Location(resolveTarget(s.r.URL.EscapedPath(), target))
 	h["Location"] = []string{location}
 	get := s.r.Method == http.MethodGet || s.r.Method == http.MethodHead
 	if _, chosen := h["Content-Type"]; !chosen && get {
@@ -156,9 +156,6 @@ func (f *frame) redirectTo(target string, status int) {
 		s.open = false
 	}
 }
-
-// escapeTarget makes text that people write, such as /größe or "/a b", fit for Location. What is escaped stays.
-func escapeTarget(target string) string { return percentEncode(strings.TrimSpace(target), "") }
 
 // resolveTarget makes a relative redirect target absolute, and leaves all others as they are.
 func resolveTarget(from, target string) string {
@@ -211,7 +208,7 @@ var responseMethods = map[string]method{
 	}},
 	"location": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.s.w.Header()["Location"] = []string{headers.Value(c.vm, call.Argument(0))}
+		f.s.w.Header()["Location"] = []string{headers.Location(headers.Value(c.vm, call.Argument(0)))}
 		return f.response()
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {

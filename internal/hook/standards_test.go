@@ -27,6 +27,9 @@ func TestStandards(t *testing.T) {
 		},
 		"a URL with more":      {`const u = new URL("http://a/"); u.extra = 6; return [u.extra, "extra" in u, delete u.extra, u.extra === undefined]`, `[6,true,true,true]`},
 		"cookies, both ways":   {`return [s.getCookie("a").value, s.getCookie("b").value, s.getCookies().length]`, `["{\"x\":1}","é",2]`},
+		"a trimmed header":     {`s.headers.set("a", " x\t"); s.headers.b = " y "; return [s.headers.get("a"), s.headers.get("b")]`, `["x","y"]`},
+		"an encoded location":  {`s.location("/é a"); return s.headers.get("location")`, `"/%C3%A9%20a"`},
+		"a view in a blob":     {`return new Blob([s.headers]).size > 0`, `true`},
 		"any text as a target": {`s.redirect("/größe a?b=c d"); return`, `<a href="/gr%C3%B6%C3%9Fe%20a?b=c%20d">Temporary Redirect</a>.`},
 	}
 	for class, args := range map[string]string{

@@ -111,7 +111,7 @@ func (up *upstream) setStatus(status int) {
 
 // redirect turns the answer into a redirect without a body.
 func (up *upstream) redirect(f *frame, target string, status int) {
-	up.resp.Header["Location"] = []string{escapeTarget(target)}
+	up.resp.Header["Location"] = []string{headers.Location(target)}
 	up.setStatus(status)
 	up.replace(nil)
 }
@@ -171,6 +171,6 @@ var upstreamMethods = map[string]method{
 		return f.queryOver(&p)
 	}},
 	"cookie": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		return c.cookies(c.current().answer().resp.Cookies())
+		return c.cookies(setCookiesOf(c.current().answer().resp.Header))
 	}},
 }
