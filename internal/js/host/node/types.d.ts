@@ -194,6 +194,9 @@ declare module "stream/web" {
 	type WritableStream_<T = any> = globalThis.WritableStream<T>;
 	const WritableStreamDefaultWriter_: typeof globalThis.WritableStreamDefaultWriter;
 	type WritableStreamDefaultWriter_<T = any> = globalThis.WritableStreamDefaultWriter<T>;
+	const ReadableStreamDefaultController_: typeof globalThis.ReadableStreamDefaultController;
+	const WritableStreamDefaultController_: typeof globalThis.WritableStreamDefaultController;
+	const TransformStreamDefaultController_: typeof globalThis.TransformStreamDefaultController;
 	const TransformStream_: typeof globalThis.TransformStream;
 	type TransformStream_<I = any, O = any> = globalThis.TransformStream<I, O>;
 	const TextEncoderStream_: typeof globalThis.TextEncoderStream;
@@ -207,6 +210,9 @@ declare module "stream/web" {
 		ReadableStreamDefaultReader_ as ReadableStreamDefaultReader,
 		WritableStream_ as WritableStream,
 		WritableStreamDefaultWriter_ as WritableStreamDefaultWriter,
+		ReadableStreamDefaultController_ as ReadableStreamDefaultController,
+		WritableStreamDefaultController_ as WritableStreamDefaultController,
+		TransformStreamDefaultController_ as TransformStreamDefaultController,
 		TransformStream_ as TransformStream,
 		TextEncoderStream_ as TextEncoderStream,
 		TextDecoderStream_ as TextDecoderStream,
