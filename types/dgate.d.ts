@@ -1290,7 +1290,7 @@ interface TextDecoder {
 }
 declare var TextDecoder: {
 	readonly prototype: TextDecoder;
-	/** Encodings are utf-8, the default, utf-16le, utf-16be and windows-1252, which is also called latin1. */
+	/** Takes any label of the Encoding standard, such as utf-8 (the default), utf-16le, latin1 or shift_jis. */
 	new (encoding?: string, options?: { fatal?: boolean; ignoreBOM?: boolean }): TextDecoder;
 };
 
@@ -1725,6 +1725,9 @@ declare module "stream/web" {
 	type WritableStream_<T = any> = globalThis.WritableStream<T>;
 	const WritableStreamDefaultWriter_: typeof globalThis.WritableStreamDefaultWriter;
 	type WritableStreamDefaultWriter_<T = any> = globalThis.WritableStreamDefaultWriter<T>;
+	const ReadableStreamDefaultController_: typeof globalThis.ReadableStreamDefaultController;
+	const WritableStreamDefaultController_: typeof globalThis.WritableStreamDefaultController;
+	const TransformStreamDefaultController_: typeof globalThis.TransformStreamDefaultController;
 	const TransformStream_: typeof globalThis.TransformStream;
 	type TransformStream_<I = any, O = any> = globalThis.TransformStream<I, O>;
 	const TextEncoderStream_: typeof globalThis.TextEncoderStream;
@@ -1738,6 +1741,9 @@ declare module "stream/web" {
 		ReadableStreamDefaultReader_ as ReadableStreamDefaultReader,
 		WritableStream_ as WritableStream,
 		WritableStreamDefaultWriter_ as WritableStreamDefaultWriter,
+		ReadableStreamDefaultController_ as ReadableStreamDefaultController,
+		WritableStreamDefaultController_ as WritableStreamDefaultController,
+		TransformStreamDefaultController_ as TransformStreamDefaultController,
 		TransformStream_ as TransformStream,
 		TextEncoderStream_ as TextEncoderStream,
 		TextDecoderStream_ as TextDecoderStream,
@@ -2029,6 +2035,7 @@ interface ReadableStreamDefaultController<T = any> {
 	close(): void;
 	error(reason?: unknown): void;
 }
+declare var ReadableStreamDefaultController: { readonly prototype: ReadableStreamDefaultController };
 
 /** The source of a ReadableStream's chunks. */
 interface UnderlyingSource<T = any> {
@@ -2078,8 +2085,11 @@ declare var ReadableStream: {
 };
 
 interface WritableStreamDefaultController {
+	/** Aborted as soon as the stream is, so that a running write can stop. */
+	readonly signal: AbortSignal;
 	error(reason?: unknown): void;
 }
+declare var WritableStreamDefaultController: { readonly prototype: WritableStreamDefaultController };
 
 /** The destination of a WritableStream's chunks. */
 interface UnderlyingSink<T = any> {
@@ -2118,6 +2128,7 @@ interface TransformStreamDefaultController<T = any> {
 	/** Ends both sides. */
 	terminate(): void;
 }
+declare var TransformStreamDefaultController: { readonly prototype: TransformStreamDefaultController };
 
 interface Transformer<I = any, O = any> {
 	start?(controller: TransformStreamDefaultController<O>): unknown;
