@@ -263,6 +263,9 @@ func (r *Run) End() {
 	vm.own, vm.cancel, vm.deadline, vm.ctx, vm.slot.ctx = nil, nil, nil, nil, nil
 	vm.bodies, vm.streaming = nil, false
 	vm.loop.reset()
+	if c := vm.context; c != nil {
+		*c = asyncContext{enqueue: c.enqueue}
+	}
 	clear(vm.args[:])
 	if vm.held != nil {
 		vm.letGo()

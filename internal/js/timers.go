@@ -16,6 +16,8 @@ type timer struct {
 	every time.Duration // 0: once
 	fn    goja.Callable
 	args  []goja.Value
+
+	context goja.Value // see [VM.AsyncContext]
 }
 
 // timers are kept in the order in which they are due. Scripts have few, so a
@@ -70,6 +72,7 @@ func (t *timers) next(vm *VM) bool {
 		again.due = time.Now().Add(e.every)
 		t.insert(again)
 	}
+	vm.SetAsyncContext(e.context)
 	if _, err := vm.invoke(e.fn, e.args); err != nil {
 		vm.uncaught(err, "uncaught exception in a timer")
 	}
@@ -135,7 +138,7 @@ func newTimer(name string, delay, repeat bool) func(*VM) goja.Value {
 			if vm.loop.timers.len() >= maxTimers {
 				vm.Throw(errTimers)
 			}
-			e := timer{fn: fn, due: time.Now()}
+			e := timer{fn: fn, due: time.Now(), context: vm.AsyncContext()}
 			skip := 1
 			if delay {
 				d := milliseconds(call.Argument(1))

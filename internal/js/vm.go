@@ -67,6 +67,7 @@ type scriptMemory struct {
 	json     *jsonState        // nil until JSON is parsed or written
 	causes   []cause           // Go errors that this call has seen as objects
 	rejected []*goja.Promise   // rejected without a handler, in this call
+	context  *asyncContext     // nil until a script sets one
 	args     [4]goja.Value
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/abort"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/asynchooks"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/blob"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/buffer"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/clone"
@@ -28,6 +29,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/util"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/webcrypto"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/websocket"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
@@ -57,6 +59,7 @@ func Modules(deps Deps) []js.Module {
 		limit.Module(deps.Limiter),
 		deps.Cache.Module(),
 		util.Module(),
+		asynchooks.Module(),
 		weburl.Module(),
 		buffer.Module(encoding.Base64()...),
 		nodeutil.Module(encoding.Text()...),
@@ -75,6 +78,7 @@ func Globals(deps Deps) []js.Global {
 		fetch.Globals(),
 		stream.Globals(),
 		abort.Globals(),
+		websocket.Globals(deps.Fetch),
 		blob.Globals(),
 		encoding.Globals(),
 		weburl.Globals(),

@@ -12,7 +12,7 @@ func builtIn(path string) bool {
 
 // BuiltIn are the modules of Node.js that the engine has, as far as it has them.
 var BuiltIn = []string{
-	"assert", "buffer", "console", "crypto", "events", "path", "querystring", "stream/web", "string_decoder", "url", "util",
+	"assert", "async_hooks", "buffer", "console", "crypto", "events", "path", "querystring", "stream/web", "string_decoder", "url", "util",
 }
 
 // nodeModules are all modules of Node.js.

@@ -1,0 +1,36 @@
+// Package asynchooks is the Node.js module async_hooks, with AsyncLocalStorage and AsyncResource.
+package asynchooks
+
+import (
+	_ "embed" // for the source
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+//go:embed asynchooks.js
+var code string
+
+// Module returns the module.
+func Module() js.Module {
+	script := native.NewScript("async_hooks", code, native.Needs(
+		native.Function("get", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
+			if v := vm.AsyncContext(); v != nil {
+				return v
+			}
+			return goja.Undefined()
+		}),
+		native.Function("set", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+			if frame, ok := call.Argument(0).(*goja.Object); ok {
+				vm.SetAsyncContext(frame)
+			} else {
+				vm.SetAsyncContext(nil)
+			}
+			return goja.Undefined()
+		}),
+		native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value { return vm.Runtime().ToValue(vm.Call()) }),
+	))
+	return js.Module{Name: "async_hooks", Exports: script.Exports("AsyncLocalStorage", "AsyncResource")}
+}

@@ -1,0 +1,233 @@
+package websocket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/coder/websocket"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+)
+
+// closeTimeout bounds the closing handshake, and how long a connection outlives its call.
+const closeTimeout = 3 * time.Second
+
+// message is a data message, or the peer's close frame.
+type message struct {
+	kind   websocket.MessageType
+	data   []byte
+	closed *websocket.CloseError
+}
+
+// conn is one connection. Messages are read one at a time, when the script asks for the next, so a fast peer is
+// slowed down by TCP. They are written by a goroutine, from a bounded queue.
+type conn struct {
+	client *fetch.Client
+	bodies *js.Bodies
+	limit  int64 // of a message, and of the queue
+
+	call  context.Context //nolint:containedctx // the connection is closed when it ends
+	life  context.Context //nolint:containedctx // the connection is cut off when it ends
+	abort context.CancelFunc
+
+	ws      *websocket.Conn // set by dial
+	largest int             // of the messages received; that many bytes count in bodies
+
+	buffered atomic.Int64  // bytes in the queue or being written
+	wake     chan struct{} // the queue or closing has changed
+	mu       sync.Mutex
+	queue    []message
+	closing  *websocket.CloseError // to send after the queue
+
+	done     chan struct{}         // closed when the writer has ended
+	accepted *websocket.CloseError // the peer's response to closing; valid after done
+}
+
+func newConn(vm *js.VM, client *fetch.Client) *conn {
+	c := &conn{
+		client: client, bodies: vm.Bodies(), limit: vm.Limits().Body, call: vm.Context(),
+		wake: make(chan struct{}, 1), done: make(chan struct{}),
+	}
+	c.life, c.abort = context.WithCancel(context.WithoutCancel(c.call)) //nolint:gosec // dial and write call it
+	return c
+}
+
+// RoundTrip implements [http.RoundTripper]. It ties the socket to c.life, because a peer can keep the library's
+// Close waiting indefinitely.
+func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := c.client.Upgrade(r)
+	if err != nil {
+		return nil, err
+	}
+	socket := resp.Body
+	context.AfterFunc(c.life, func() { _ = socket.Close() }) // reads and writes report it
+	return resp, nil
+}
+
+// dial connects, and returns the subprotocol that the server has selected.
+func (c *conn) dial(target string, options *websocket.DialOptions) (string, error) {
+	options.HTTPClient = &http.Client{Transport: c, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	stop := context.AfterFunc(c.call, c.abort)
+	ws, _, err := websocket.Dial(c.life, target, options) //nolint:bodyclose // see RoundTrip
+	stop()
+	if err != nil {
+		c.abort()
+		if failed, ok := errors.AsType[*url.Error](err); ok {
+			err = failed.Err // the URL often has a token
+		}
+		return "", &networkError{err}
+	}
+	c.ws = ws
+	ws.SetReadLimit(c.limit)
+	context.AfterFunc(c.call, func() {
+		c.close(websocket.StatusGoingAway, "")
+		time.AfterFunc(closeTimeout, c.abort)
+	})
+	go c.write()
+	return ws.Subprotocol(), nil
+}
+
+// send queues a message.
+func (c *conn) send(m message) error {
+	size := int64(len(m.data))
+	if c.buffered.Load()+size > c.limit {
+		return &js.RangeError{Message: fmt.Sprintf("WebSocket.send: more than %d bytes would be unsent (limit body): send less, or wait for bufferedAmount to fall", c.limit)}
+	}
+	c.buffered.Add(size)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queue = append(c.queue, m)
+	c.signal()
+	return nil
+}
+
+// close starts the closing handshake once the queue is written. Only the first call counts.
+func (c *conn) close(code websocket.StatusCode, reason string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closing == nil {
+		c.closing = &websocket.CloseError{Code: code, Reason: reason}
+	}
+	c.signal()
+}
+
+func (c *conn) signal() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// write sends what is queued until the connection ends.
+func (c *conn) write() {
+	defer close(c.done)
+	defer c.ws.CloseNow() //nolint:errcheck // it only frees buffers by now
+	defer c.abort()
+	for {
+		select {
+		case <-c.wake:
+		case <-c.life.Done():
+			return
+		}
+		c.mu.Lock()
+		batch, closing := c.queue, c.closing
+		c.queue = nil
+		c.mu.Unlock()
+		for i, m := range batch {
+			if c.ws.Write(c.life, m.kind, m.data) != nil {
+				<-c.life.Done() // receive reports why, after the messages that have arrived
+				return
+			}
+			c.buffered.Add(-int64(len(m.data)))
+			batch[i] = message{}
+		}
+		if closing != nil {
+			c.handshake(*closing)
+			return
+		}
+	}
+}
+
+// handshake sends a close frame and waits for the peer's.
+func (c *conn) handshake(frame websocket.CloseError) {
+	defer time.AfterFunc(closeTimeout, c.abort).Stop()
+	err := c.ws.Close(frame.Code, frame.Reason)
+	if other, ok := errors.AsType[websocket.CloseError](err); ok {
+		c.accepted = &other
+	} else if err == nil && c.life.Err() == nil {
+		c.accepted = &frame
+	}
+}
+
+// receive waits for the next message or the peer's close frame. After the latter or an error, the connection has ended.
+func (c *conn) receive(context.Context) (message, error) {
+	m, err := c.read()
+	if err == nil {
+		return m, nil
+	}
+	defer c.abort()
+	if frame, ok := errors.AsType[websocket.CloseError](err); ok {
+		return message{closed: &frame}, nil
+	}
+	if errors.Is(err, websocket.ErrMessageTooBig) {
+		return m, &js.LimitError{Kind: js.Body, Message: fmt.Sprintf("WebSocket: a message is larger than %d bytes (limit body)", c.limit)}
+	}
+	c.mu.Lock()
+	closing := c.closing != nil
+	c.mu.Unlock()
+	if closing && errors.Is(err, net.ErrClosed) { // handshake may have read the peer's frame
+		select {
+		case <-c.done:
+			if c.accepted != nil {
+				return message{closed: c.accepted}, nil
+			}
+		case <-c.call.Done():
+		}
+	}
+	return m, &networkError{err}
+}
+
+func (c *conn) read() (message, error) {
+	kind, r, err := c.ws.Reader(c.life)
+	if err != nil {
+		return message{}, err
+	}
+	data, err := io.ReadAll(&counter{Reader: r, c: c})
+	if err == nil && kind == websocket.MessageText && !utf8.Valid(data) {
+		err = errors.New("a text message is not valid UTF-8")
+	}
+	return message{kind: kind, data: data}, err
+}
+
+// counter counts a message as a body of the call, as far as it is larger than all before it.
+type counter struct {
+	io.Reader
+	c    *conn
+	size int
+}
+
+// Read implements [io.Reader].
+func (r *counter) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if r.size += n; r.size > r.c.largest {
+		r.c.bodies.Add(r.size - r.c.largest)
+		r.c.largest = r.size
+	}
+	return n, err
+}
+
+// networkError is a TypeError for scripts, as those of fetch are.
+type networkError struct{ err error }
+
+func (e *networkError) Error() string   { return "WebSocket: " + e.err.Error() }
+func (e *networkError) Unwrap() []error { return []error{&js.TypeError{Message: e.Error()}, e.err} }

@@ -1,0 +1,104 @@
+// Package websocket is the global WebSocket, a client, and its events. It connects through the client of fetch, so
+// the same rules apply. A connection belongs to the call that opened it and is closed when that ends.
+package websocket
+
+import (
+	"context"
+	_ "embed" // for the source
+	"net/http"
+	"slices"
+
+	"github.com/coder/websocket"
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/abort"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/blob"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+//go:embed websocket.js
+var code string
+
+// Globals returns the classes.
+func Globals(client *fetch.Client) []js.Global {
+	needs := slices.Concat(abort.Globals(), []js.Export{
+		domexception.Global(),
+		native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value { return vm.Runtime().ToValue(vm.Call()) }),
+		native.Function("connect", 3, func(vm *js.VM, call goja.FunctionCall) goja.Value { return connect(vm, client, call) }),
+	})
+	return native.NewScript("WebSocket", code, native.Needs(needs...)).Exports("WebSocket", "MessageEvent", "CloseEvent", "ErrorEvent")
+}
+
+// connect is connect(url, protocols, headers). It returns the object through which the class uses its connection.
+func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value {
+	switch {
+	case vm.Scope() != nil:
+	case vm.Call() != 0:
+		vm.ThrowType("WebSocket is not available while a module is being loaded: connect in a hook")
+	default:
+		vm.ThrowType("request is finished")
+	}
+	rt, target := vm.Runtime(), call.Argument(0).String()
+	options := &websocket.DialOptions{HTTPHeader: http.Header{}}
+	rt.ForOf(call.Argument(1), func(v goja.Value) bool {
+		options.Subprotocols = append(options.Subprotocols, v.String())
+		return true
+	})
+	rt.ForOf(call.Argument(2), func(v goja.Value) bool {
+		pair := v.ToObject(rt)
+		options.HTTPHeader.Add(native.Text(pair.Get("0")), native.Text(pair.Get("1")))
+		return true
+	})
+	c := newConn(vm, client)
+	handle := rt.NewObject()
+	native.Set(vm, handle, "opened", js.Async(vm,
+		func(context.Context) (string, error) { return c.dial(target, options) },
+		func(_ *js.VM, protocol string) goja.Value { return rt.ToValue(protocol) }))
+	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
+		"receive":  func(goja.FunctionCall) goja.Value { return js.Async(vm, c.receive, received) },
+		"buffered": func(goja.FunctionCall) goja.Value { return rt.ToValue(c.buffered.Load()) },
+		"send": func(call goja.FunctionCall) goja.Value {
+			vm.Must(c.send(outgoing(vm, call.Argument(0))))
+			return goja.Undefined()
+		},
+		"close": func(call goja.FunctionCall) goja.Value {
+			c.close(websocket.StatusCode(call.Argument(0).ToInteger()), call.Argument(1).String())
+			return goja.Undefined()
+		},
+		"abort": func(goja.FunctionCall) goja.Value {
+			c.abort()
+			return goja.Undefined()
+		},
+	} {
+		native.Set(vm, handle, name, rt.ToValue(fn))
+	}
+	return handle
+}
+
+// outgoing copies a string, bytes or a Blob into a message.
+func outgoing(vm *js.VM, v goja.Value) message {
+	if goja.IsString(v) {
+		return message{kind: websocket.MessageText, data: []byte(v.String())}
+	}
+	data, ok := vm.Bytes(v)
+	if !ok {
+		if data, _, ok = blob.Body(vm, v); !ok {
+			vm.ThrowType("WebSocket.send: the buffer is detached")
+		}
+	}
+	return message{kind: websocket.MessageBinary, data: slices.Clone(data)}
+}
+
+// received converts a message to a string or an ArrayBuffer, and a close frame to [code, reason].
+func received(vm *js.VM, m message) goja.Value {
+	switch {
+	case m.closed != nil:
+		return vm.Runtime().NewArray(int(m.closed.Code), native.UTF8([]byte(m.closed.Reason)))
+	case m.kind == websocket.MessageText:
+		return vm.Runtime().ToValue(string(m.data))
+	}
+	return vm.ArrayBuffer(m.data)
+}
