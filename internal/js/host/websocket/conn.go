@@ -185,7 +185,7 @@ func (c *conn) receive(context.Context) (message, error) {
 	c.mu.Lock()
 	closing := c.closing != nil
 	c.mu.Unlock()
-	if closing && errors.Is(err, net.ErrClosed) { // handshake may have read the peer's frame
+	if closing && (errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled)) { // handshake may have read the peer's frame
 		select {
 		case <-c.done:
 			if c.accepted != nil {

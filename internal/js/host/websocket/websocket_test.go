@@ -131,6 +131,10 @@ func TestClient(t *testing.T) {
 			const chunk = new Uint8Array(50000); return [thrown(() => { for (;;) ws.send(chunk) }), ws.bufferedAmount <= 200000]`,
 			Want: `["RangeError",true]`,
 		},
+		"closes while messages arrive": {
+			Code: `const ends = new Set(); for (let i = 0; i < 20; i++) ends.add((await talk("/count?50", null, (ws) => ws.close(4000, "bye"))).join()); return [...ends]`,
+			Want: `["4000,bye,true"]`,
+		},
 		"invalid text":      {Code: `return talk("/invalid")`, Want: `["TypeError: WebSocket: a text message is not valid UTF-8",1006,"",false]`},
 		"dropped":           {Code: `return (await talk("/drop")).slice(1)`, Want: `[1006,"",false]`},
 		"close is ignored":  {Code: `return (await talk("/silent", (ws) => ws.close())).slice(1)`, Want: `[1006,"",false]`},
