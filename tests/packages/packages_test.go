@@ -3,6 +3,7 @@ package packages
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -44,7 +45,7 @@ they need nothing but what is listed there.
 var limits = js.Limits{CPU: 10 * time.Second}
 
 // TestPackages runs the modules in cases, each of which is named after the package that it imports. The
-// function test of it returns a pair: what came out, and what must.
+// function test of it returns a pair: what came out, and what must. process.env.MOCKS is the URL of the [mocks].
 func TestPackages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("bundles dozens of npm packages")
@@ -52,10 +53,12 @@ func TestPackages(t *testing.T) {
 	if _, err := os.Stat("node_modules"); err != nil {
 		t.Skip("the packages are not installed: run `npm ci` in tests/packages")
 	}
-	client := fetch.New(fetch.Options{})
+	services := newMocks(t)
+	client := fetch.New(fetch.Options{Network: services})
 	t.Cleanup(client.Close)
 	deps := host.Deps{Fetch: client, Cache: storage.New()}
-	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: host.Modules(deps), Globals: host.Globals(deps)})
+	env := func(context.Context) map[string]string { return map[string]string{"MOCKS": services.URL} }
+	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: host.Modules(deps), Globals: host.Globals(deps), Env: env})
 	table, works := strings.Builder{}, 0
 	for name, version := range versions(t) {
 		t.Run(name, func(t *testing.T) {
@@ -141,7 +144,7 @@ func run(t *testing.T, engine *js.Engine, file string) (pair [2]any, err error) 
 		return pair, err
 	}
 	defer pool.Put(vm)
-	call := vm.Start(t.Context(), 0, nil)
+	call := vm.Start(t.Context(), 0, t) // fetch needs a scope
 	defer call.End()
 	v, err := call.Wait()
 	if err != nil {
