@@ -546,7 +546,7 @@ declare namespace DGate {
 
 	/** A Worker-style default export, equivalent to requestHandler. */
 	interface Worker<Env = Record<string, string>> {
-		/** Handles a request. env contains the environment variables that the server allows. */
+		/** Handles a request. env contains the environment variables that the server allows, and the namespace's secrets. */
 		fetch(request: Request, env: Env, ctx: WorkerContext): MaybePromise<Response>;
 	}
 
@@ -949,6 +949,41 @@ interface AbortController {
 	abort(reason?: unknown): void;
 }
 declare var AbortController: { readonly prototype: AbortController; new (): AbortController };
+
+// ---- internal/js/host/asynchooks
+
+declare module "async_hooks" {
+	/** Holds a value, the store, across await, then and timers. A store is never visible to another hook call. */
+	export class AsyncLocalStorage<T = any> {
+		constructor(options?: { defaultValue?: T; name?: string });
+		/** Returns a function that calls fn with the current stores. */
+		static bind<F extends (...args: any[]) => any>(fn: F): F;
+		/** Returns a function that calls its argument with the current stores. */
+		static snapshot(): <R, A extends any[]>(fn: (...args: A) => R, ...args: A) => R;
+		readonly name: string;
+		/** The current store, or the default value. */
+		getStore(): T | undefined;
+		/** Calls fn. It and the asynchronous work that it starts see the store. */
+		run<R, A extends any[]>(store: T, fn: (...args: A) => R, ...args: A): R;
+		/** Calls fn without a store. */
+		exit<R, A extends any[]>(fn: (...args: A) => R, ...args: A): R;
+		/** Sets the store for the rest of the running code and the asynchronous work that it starts. */
+		enterWith(store: T): void;
+		/** Drops all existing stores of this storage. */
+		disable(): void;
+	}
+	/** Remembers the stores that were current when it was created. */
+	export class AsyncResource {
+		constructor(type?: string);
+		static bind<F extends (...args: any[]) => any>(fn: F, type?: string, thisArg?: unknown): F;
+		bind<F extends (...args: any[]) => any>(fn: F, thisArg?: unknown): F;
+		runInAsyncScope<R, A extends any[]>(fn: (...args: A) => R, thisArg?: unknown, ...args: A): R;
+		emitDestroy(): this;
+	}
+}
+declare module "node:async_hooks" {
+	export * from "async_hooks";
+}
 
 // ---- internal/js/host/blob
 
@@ -1437,6 +1472,77 @@ interface Headers extends Iterable<[string, string]> {
 }
 declare var Headers: { readonly prototype: Headers; new (init?: HeadersInit | null): Headers };
 
+// ---- internal/js/host/htmlrewriter
+
+/** Rewrites HTML as it streams, as in Cloudflare Workers. Untouched markup is kept byte for byte. */
+declare class HTMLRewriter {
+	/** Adds handlers for the elements that match a CSS selector, and for the text and comments inside them. */
+	on(selector: string, handlers: HTMLRewriterElementContentHandlers): this;
+	/** Adds handlers for the whole document. */
+	onDocument(handlers: HTMLRewriterDocumentContentHandlers): this;
+	/** The handlers run while the body of the result is read. */
+	transform(response: Response): Response;
+	/** Reads the whole upstream body first. Return the result from responseModifier. */
+	transform(upstream: DGate.Upstream): Promise<Response>;
+}
+interface HTMLRewriterElementContentHandlers {
+	element?(element: HTMLRewriter.Element): unknown;
+	comments?(comment: HTMLRewriter.Comment): unknown;
+	text?(text: HTMLRewriter.Text): unknown;
+}
+interface HTMLRewriterDocumentContentHandlers {
+	doctype?(doctype: HTMLRewriter.Doctype): unknown;
+	comments?(comment: HTMLRewriter.Comment): unknown;
+	text?(text: HTMLRewriter.Text): unknown;
+	end?(end: HTMLRewriter.DocumentEnd): unknown;
+}
+/** What handlers get. Each object is valid until its handler returns or its promise settles. */
+declare namespace HTMLRewriter {
+	type Content = string | Response | ReadableStream;
+	/** Content is escaped unless html is true. */
+	interface ContentOptions { html?: boolean }
+	interface Part {
+		before(content: Content, options?: ContentOptions): this;
+		after(content: Content, options?: ContentOptions): this;
+		remove(): this;
+	}
+	interface Node extends Part {
+		readonly removed: boolean;
+		replace(content: Content, options?: ContentOptions): this;
+	}
+	interface Element extends Node {
+		/** In lower case. */
+		tagName: string;
+		readonly namespaceURI: string;
+		readonly attributes: IterableIterator<[name: string, value: string]>;
+		readonly selfClosing: boolean;
+		/** False for void elements, such as img. */
+		readonly canHaveContent: boolean;
+		/** The value as written: character references are not decoded. */
+		getAttribute(name: string): string | null;
+		hasAttribute(name: string): boolean;
+		/** Only quotation marks are escaped. */
+		setAttribute(name: string, value: string): this;
+		removeAttribute(name: string): this;
+		prepend(content: Content, options?: ContentOptions): this;
+		append(content: Content, options?: ContentOptions): this;
+		setInnerContent(content: Content, options?: ContentOptions): this;
+		removeAndKeepContent(): this;
+		/** Throws for a void element. */
+		onEndTag(handler: (tag: EndTag) => unknown): void;
+	}
+	interface EndTag extends Part { name: string }
+	interface Text extends Node {
+		/** As written: character references are not decoded. */
+		readonly text: string;
+		/** True for the empty chunk that follows each text node. */
+		readonly lastInTextNode: boolean;
+	}
+	interface Comment extends Node { text: string }
+	interface Doctype { readonly name: string | null; readonly publicId: string | null; readonly systemId: string | null }
+	interface DocumentEnd { append(content: Content, options?: ContentOptions): this }
+}
+
 // ---- internal/js/host/jwt
 
 declare module "dgate/jwt" {
@@ -1683,6 +1789,8 @@ declare module "crypto" {
 		readonly symmetricKeySize: number;
 		export(): Buffer;
 	}
+	/** N * r * p is at most 1,048,576. The defaults are 16384, 8 and 1, and a maxmem of 32 MiB. */
+	interface ScryptOptions { N?: number; r?: number; p?: number; cost?: number; blockSize?: number; parallelization?: number; maxmem?: number }
 	interface NodeCrypto {
 		KeyObject: typeof KeyObject;
 		createHash(algorithm: string): Hash;
@@ -1699,6 +1807,9 @@ declare module "crypto" {
 		randomInt(max: number): number;
 		randomInt(min: number, max: number): number;
 		randomUUID(): string;
+		scrypt(password: Data, salt: Data, keylen: number, callback: (error: Error | null, key: Buffer) => void): void;
+		scrypt(password: Data, salt: Data, keylen: number, options: ScryptOptions, callback: (error: Error | null, key: Buffer) => void): void;
+		scryptSync(password: Data, salt: Data, keylen: number, options?: ScryptOptions): Buffer;
 		readonly subtle: SubtleCrypto;
 		timingSafeEqual(a: ArrayBuffer | ArrayBufferView, b: ArrayBuffer | ArrayBufferView): boolean;
 		readonly webcrypto: Crypto;
@@ -1709,6 +1820,7 @@ declare module "crypto" {
 	export const createHash: NodeCrypto["createHash"], createHmac: NodeCrypto["createHmac"], createSecretKey: NodeCrypto["createSecretKey"];
 	export const createPrivateKey: NodeCrypto["createPrivateKey"], createPublicKey: NodeCrypto["createPublicKey"], getHashes: NodeCrypto["getHashes"];
 	export const getRandomValues: NodeCrypto["getRandomValues"], randomBytes: NodeCrypto["randomBytes"], randomInt: NodeCrypto["randomInt"];
+	export const scrypt: NodeCrypto["scrypt"], scryptSync: NodeCrypto["scryptSync"];
 	export const randomUUID: NodeCrypto["randomUUID"], subtle: SubtleCrypto, timingSafeEqual: NodeCrypto["timingSafeEqual"], webcrypto: Crypto;
 }
 declare module "node:crypto" {
@@ -2280,6 +2392,27 @@ declare module "dgate/test" {
 	}
 }
 
+// ---- internal/js/host/urlpattern
+
+type URLPatternComponent = "protocol" | "username" | "password" | "hostname" | "port" | "pathname" | "search" | "hash";
+/** A pattern or URL by its components. In a pattern, a missing component matches anything. */
+interface URLPatternInit extends Partial<Record<URLPatternComponent, string>> { baseURL?: string }
+type URLPatternInput = string | URLPatternInit;
+interface URLPatternOptions { ignoreCase?: boolean }
+interface URLPatternComponentResult { input: string; groups: Record<string, string | undefined> }
+interface URLPatternResult extends Record<URLPatternComponent, URLPatternComponentResult> { inputs: URLPatternInput[] }
+/** Matches URLs of up to 16 KiB. Regular expressions have no lookaround and no backreferences. */
+interface URLPattern extends Readonly<Record<URLPatternComponent, string>> {
+	readonly hasRegExpGroups: boolean;
+	test(input?: URLPatternInput, baseURL?: string): boolean;
+	exec(input?: URLPatternInput, baseURL?: string): URLPatternResult | null;
+}
+declare var URLPattern: {
+	prototype: URLPattern;
+	new (input: string, baseURL: string, options?: URLPatternOptions): URLPattern;
+	new (input?: URLPatternInput, options?: URLPatternOptions): URLPattern;
+};
+
 // ---- internal/js/host/util
 
 declare module "dgate/util" {
@@ -2364,8 +2497,10 @@ type DeriveAlgorithm = Pbkdf2Params | HkdfParams | EcdhParams;
 type ImportAlgorithm = AesName | "PBKDF2" | "HKDF" | "Ed25519" | { name: AesName | "PBKDF2" | "HKDF" | "Ed25519" } | HmacParams | RsaParams | EcParams;
 type SignAlgorithm = "HMAC" | "RSASSA-PKCS1-v1_5" | "Ed25519" | { name: "HMAC" | "RSASSA-PKCS1-v1_5" | "Ed25519" } | RsaPssParams | EcdsaParams;
 
-/** Every function returns a promise; bad arguments reject it. */
+/** Every function but timingSafeEqual returns a promise; bad arguments reject it. */
 interface SubtleCrypto {
+	/** Compares in constant time, as in Cloudflare Workers. Throws if the lengths differ. */
+	timingSafeEqual(a: BufferSource, b: BufferSource): boolean;
 	digest(algorithm: HashName, data: BufferSource): Promise<ArrayBuffer>;
 	sign(algorithm: SignAlgorithm, key: CryptoKey, data: BufferSource): Promise<ArrayBuffer>;
 	verify(algorithm: SignAlgorithm, key: CryptoKey, signature: BufferSource, data: BufferSource): Promise<boolean>;
@@ -2394,6 +2529,76 @@ interface Crypto {
 	readonly subtle: SubtleCrypto;
 }
 declare var crypto: Crypto;
+
+// ---- internal/js/host/websocket
+
+/** A message from a WebSocket. */
+interface MessageEvent<T = any> extends Event {
+	/** A string, or what the socket's binaryType selects. */
+	readonly data: T;
+	readonly origin: string;
+}
+declare var MessageEvent: { readonly prototype: MessageEvent; new <T = any>(type: string, init?: { data?: T; origin?: string }): MessageEvent<T> };
+
+/** The end of a WebSocket connection. */
+interface CloseEvent extends Event {
+	/** The peer's status code, or 1006 if the connection failed. */
+	readonly code: number;
+	readonly reason: string;
+	readonly wasClean: boolean;
+}
+declare var CloseEvent: { readonly prototype: CloseEvent; new (type: string, init?: { code?: number; reason?: string; wasClean?: boolean }): CloseEvent };
+
+/** Why a WebSocket connection failed. */
+interface ErrorEvent extends Event {
+	readonly message: string;
+	readonly error: any;
+}
+declare var ErrorEvent: { readonly prototype: ErrorEvent; new (type: string, init?: { message?: string; error?: unknown }): ErrorEvent };
+
+interface WebSocketEventMap {
+	open: Event;
+	message: MessageEvent;
+	error: ErrorEvent;
+	close: CloseEvent;
+}
+
+/** A WebSocket client. The limits of fetch apply, and the connection is closed when the hook ends. */
+interface WebSocket extends EventTarget {
+	readonly url: string;
+	/** The subprotocol that the server has selected. */
+	readonly protocol: string;
+	readonly extensions: string;
+	readonly readyState: number;
+	/** Bytes that are not yet sent. At most the body limit. */
+	readonly bufferedAmount: number;
+	/** How binary messages arrive. Default: "blob". */
+	binaryType: "blob" | "arraybuffer";
+	onopen: ((event: Event) => void) | null;
+	onmessage: ((event: MessageEvent) => void) | null;
+	onerror: ((event: ErrorEvent) => void) | null;
+	onclose: ((event: CloseEvent) => void) | null;
+	addEventListener<K extends keyof WebSocketEventMap>(type: K, listener: (event: WebSocketEventMap[K]) => void, options?: boolean | { once?: boolean; signal?: AbortSignal }): void;
+	addEventListener(type: string, listener: EventListener | null, options?: boolean | { once?: boolean; capture?: boolean; passive?: boolean; signal?: AbortSignal }): void;
+	removeEventListener<K extends keyof WebSocketEventMap>(type: K, listener: (event: WebSocketEventMap[K]) => void): void;
+	removeEventListener(type: string, listener: EventListener | null): void;
+	/** Queues a message. Throws before the open event, and if too much is unsent. */
+	send(data: string | ArrayBuffer | ArrayBufferView | Blob): void;
+	/** Closes after the queued messages. The code is 1000, or from 3000 to 4999. */
+	close(code?: number, reason?: string): void;
+	readonly CONNECTING: 0;
+	readonly OPEN: 1;
+	readonly CLOSING: 2;
+	readonly CLOSED: 3;
+}
+declare var WebSocket: {
+	readonly prototype: WebSocket;
+	new (url: string | URL, protocols?: string | string[] | { protocols?: string | string[]; headers?: HeadersInit }): WebSocket;
+	readonly CONNECTING: 0;
+	readonly OPEN: 1;
+	readonly CLOSING: 2;
+	readonly CLOSED: 3;
+};
 
 // ---- internal/js/host/weburl
 
