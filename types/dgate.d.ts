@@ -950,6 +950,41 @@ interface AbortController {
 }
 declare var AbortController: { readonly prototype: AbortController; new (): AbortController };
 
+// ---- internal/js/host/asynchooks
+
+declare module "async_hooks" {
+	/** Holds a value, the store, across await, then and timers. A store is never visible to another hook call. */
+	export class AsyncLocalStorage<T = any> {
+		constructor(options?: { defaultValue?: T; name?: string });
+		/** Returns a function that calls fn with the current stores. */
+		static bind<F extends (...args: any[]) => any>(fn: F): F;
+		/** Returns a function that calls its argument with the current stores. */
+		static snapshot(): <R, A extends any[]>(fn: (...args: A) => R, ...args: A) => R;
+		readonly name: string;
+		/** The current store, or the default value. */
+		getStore(): T | undefined;
+		/** Calls fn. It and the asynchronous work that it starts see the store. */
+		run<R, A extends any[]>(store: T, fn: (...args: A) => R, ...args: A): R;
+		/** Calls fn without a store. */
+		exit<R, A extends any[]>(fn: (...args: A) => R, ...args: A): R;
+		/** Sets the store for the rest of the running code and the asynchronous work that it starts. */
+		enterWith(store: T): void;
+		/** Drops all existing stores of this storage. */
+		disable(): void;
+	}
+	/** Remembers the stores that were current when it was created. */
+	export class AsyncResource {
+		constructor(type?: string);
+		static bind<F extends (...args: any[]) => any>(fn: F, type?: string, thisArg?: unknown): F;
+		bind<F extends (...args: any[]) => any>(fn: F, thisArg?: unknown): F;
+		runInAsyncScope<R, A extends any[]>(fn: (...args: A) => R, thisArg?: unknown, ...args: A): R;
+		emitDestroy(): this;
+	}
+}
+declare module "node:async_hooks" {
+	export * from "async_hooks";
+}
+
 // ---- internal/js/host/blob
 
 type BlobPart = string | ArrayBuffer | ArrayBufferView | Blob;
@@ -2532,6 +2567,76 @@ interface Crypto {
 	readonly subtle: SubtleCrypto;
 }
 declare var crypto: Crypto;
+
+// ---- internal/js/host/websocket
+
+/** A message from a WebSocket. */
+interface MessageEvent<T = any> extends Event {
+	/** A string, or what the socket's binaryType selects. */
+	readonly data: T;
+	readonly origin: string;
+}
+declare var MessageEvent: { readonly prototype: MessageEvent; new <T = any>(type: string, init?: { data?: T; origin?: string }): MessageEvent<T> };
+
+/** The end of a WebSocket connection. */
+interface CloseEvent extends Event {
+	/** The peer's status code, or 1006 if the connection failed. */
+	readonly code: number;
+	readonly reason: string;
+	readonly wasClean: boolean;
+}
+declare var CloseEvent: { readonly prototype: CloseEvent; new (type: string, init?: { code?: number; reason?: string; wasClean?: boolean }): CloseEvent };
+
+/** Why a WebSocket connection failed. */
+interface ErrorEvent extends Event {
+	readonly message: string;
+	readonly error: any;
+}
+declare var ErrorEvent: { readonly prototype: ErrorEvent; new (type: string, init?: { message?: string; error?: unknown }): ErrorEvent };
+
+interface WebSocketEventMap {
+	open: Event;
+	message: MessageEvent;
+	error: ErrorEvent;
+	close: CloseEvent;
+}
+
+/** A WebSocket client. The limits of fetch apply, and the connection is closed when the hook ends. */
+interface WebSocket extends EventTarget {
+	readonly url: string;
+	/** The subprotocol that the server has selected. */
+	readonly protocol: string;
+	readonly extensions: string;
+	readonly readyState: number;
+	/** Bytes that are not yet sent. At most the body limit. */
+	readonly bufferedAmount: number;
+	/** How binary messages arrive. Default: "blob". */
+	binaryType: "blob" | "arraybuffer";
+	onopen: ((event: Event) => void) | null;
+	onmessage: ((event: MessageEvent) => void) | null;
+	onerror: ((event: ErrorEvent) => void) | null;
+	onclose: ((event: CloseEvent) => void) | null;
+	addEventListener<K extends keyof WebSocketEventMap>(type: K, listener: (event: WebSocketEventMap[K]) => void, options?: boolean | { once?: boolean; signal?: AbortSignal }): void;
+	addEventListener(type: string, listener: EventListener | null, options?: boolean | { once?: boolean; capture?: boolean; passive?: boolean; signal?: AbortSignal }): void;
+	removeEventListener<K extends keyof WebSocketEventMap>(type: K, listener: (event: WebSocketEventMap[K]) => void): void;
+	removeEventListener(type: string, listener: EventListener | null): void;
+	/** Queues a message. Throws before the open event, and if too much is unsent. */
+	send(data: string | ArrayBuffer | ArrayBufferView | Blob): void;
+	/** Closes after the queued messages. The code is 1000, or from 3000 to 4999. */
+	close(code?: number, reason?: string): void;
+	readonly CONNECTING: 0;
+	readonly OPEN: 1;
+	readonly CLOSING: 2;
+	readonly CLOSED: 3;
+}
+declare var WebSocket: {
+	readonly prototype: WebSocket;
+	new (url: string | URL, protocols?: string | string[] | { protocols?: string | string[]; headers?: HeadersInit }): WebSocket;
+	readonly CONNECTING: 0;
+	readonly OPEN: 1;
+	readonly CLOSING: 2;
+	readonly CLOSED: 3;
+};
 
 // ---- internal/js/host/weburl
 
