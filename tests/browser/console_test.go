@@ -108,7 +108,7 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.do(chromedp.SendKeys(`[data-at="paths[0]"]`, kb.Home+"/{id:[0-9]{1,3}}/"))
 	p.run(`(document.querySelector("select.add").value = "cors", document.querySelector("select.add").dispatchEvent(new Event("change")), "")`)
 	p.fill("cors.origins[0]", "https://shop.example")
-	p.fill("when", "method('GET')")
+	p.do(chromedp.SendKeys(`[data-at="use[0]"] [data-at="when"]`, "method('GET')"))
 	p.checked()
 	p.see(".preview-body", "route default/ids is created")
 	p.press(".preview label", "Resource file")

@@ -27,7 +27,7 @@ export class Form {
         return [field, fieldRow(field, element)];
       }),
     );
-    const first = (f: Field) => f.required || f.name in given || f.refers || f.name === "use";
+    const first = (f: Field) => f.required || f.name in given || f.refers || ["methods", "use"].includes(f.name);
     const rest = kind.fields.filter((f) => !first(f));
     this.element = h(
       "form",
