@@ -548,6 +548,8 @@ declare namespace DGate {
 	interface Worker<Env = Record<string, string>> {
 		/** Handles a request. env contains the environment variables that the server allows, and the namespace's secrets. */
 		fetch(request: Request, env: Env, ctx: WorkerContext): MaybePromise<Response>;
+		/** Runs the job of a module that has a schedule. */
+		scheduled?(controller: ScheduledEvent, env: Env, ctx: Pick<WorkerContext, "waitUntil">): MaybePromise<void>;
 	}
 
 	/** A read-only service, route or namespace with every field set. */

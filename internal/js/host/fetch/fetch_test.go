@@ -138,7 +138,7 @@ func TestFetch(t *testing.T) {
 		"options of text":       {Code: `await fetch(B, "x")`, Err: `TypeError: fetch: expected an options object, got string`},
 		"a method alone":        {Code: `const { text } = await fetch(B + "/404"); await text()`, Err: `TypeError: this method must be called on a Request or a Response, as in response.text()`},
 		"setting a field":       {Code: `(await fetch(B + "/404")).status = 1`, Err: `TypeError: status of a response cannot be set`},
-		"a refused connection":  {Code: `try { await fetch("http://` + nobody + `/") } catch (e) { return e.message }`, Want: `"Get \"http://` + nobody + `/\": dial tcp ` + nobody + `: connect: connection refused"`},
+		"a refused connection":  {Code: `try { await fetch("http://` + nobody + `/?key=planted") } catch (e) { return e.message }`, Want: `"Get \"http://` + nobody + `/\": dial tcp ` + nobody + `: connect: connection refused"`},
 	})
 }
 

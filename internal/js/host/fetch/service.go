@@ -94,10 +94,15 @@ func (s *service) has(u *url.URL) bool {
 }
 
 // unplaced is an error of a request, without the URL if that is one of a service: it names the first upstream,
-// and perhaps another one has failed.
+// and perhaps another one has failed. Other URLs lose their query, which often holds a secret.
 func unplaced(r *http.Request, err error) error {
-	if at, ok := errors.AsType[*url.Error](err); ok && r.Context().Value(serviceKey{}) != nil {
+	at, ok := errors.AsType[*url.Error](err)
+	switch {
+	case !ok:
+		return err
+	case r.Context().Value(serviceKey{}) != nil:
 		return at.Err
 	}
-	return err
+	shown, _, _ := strings.Cut(at.URL, "?") // package http has hidden the password
+	return &url.Error{Op: at.Op, URL: shown, Err: at.Err}
 }
