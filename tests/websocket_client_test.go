@@ -25,7 +25,7 @@ func TestWebSocketClient(t *testing.T) {
 			} }));
 		}) };`, up.URL), nil)
 	for _, user := range []string{"?ada", "?bob"} {
-		if got, want := string(g.do(harness.Request{URL: "/relay" + user}).Body), "hello"+user+" 1000"; got != want {
+		if got, want := g.do(harness.Request{URL: "/relay" + user}).Body, "hello"+user+" 1000"; got != want {
 			t.Errorf("body = %q, want %q", got, want)
 		}
 	}

@@ -107,7 +107,7 @@ func upgraded(step func(context.Context, *websocket.Conn) error) http.HandlerFun
 
 // phoenix acknowledges a message of Supabase Realtime, and broadcasts to a channel that is joined.
 func phoenix(ctx context.Context, ws *websocket.Conn) error {
-	var m [5]any // join reference, reference, topic, event, payload
+	var m [5]any // the join reference, the message reference, topic, event and payload
 	if err := wsjson.Read(ctx, ws, &m); err != nil {
 		return err
 	}

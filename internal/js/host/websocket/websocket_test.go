@@ -149,7 +149,7 @@ func TestClient(t *testing.T) {
 			Code: `const ws = new WebSocket(base + "/silent"), open = (...args) => () => new WebSocket(...args);
 			return [open("/a"), open(base.replace("http", "ftp")), open(base + "/#"), open(base, ["a", "A"]), open(base, "a b"), open(base, { agent: 1 }), open(base, { headers: { Upgrade: "x" } }),
 				() => ws.send("x"), () => ws.close(1001), () => ws.close(1000, "é".repeat(62))].map(thrown).join(" ").replaceAll("Error", "")`,
-			Want: `"Syntax Syntax Syntax Syntax Syntax Type Type InvalidState InvalidAccess Syntax"`,
+			Want: `"Syntax Syntax Syntax Syntax Syntax Type Type InvalidState InvalidAccess Syntax"`, //nolint:dupword // the names of the errors, in order
 		},
 	})
 	if got := h.Load(t, `new WebSocket(base)`); !strings.Contains(got, "connect in a hook") {
@@ -195,6 +195,7 @@ type offline struct{}
 func (offline) Dial(context.Context, string, bool) (net.Conn, error) {
 	return nil, errors.New("offline")
 }
+
 func (offline) RoundTrip(*http.Request) (*http.Response, error) { return nil, errors.New("rehearsal") }
 
 func TestNetworkRules(t *testing.T) {
