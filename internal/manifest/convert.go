@@ -118,7 +118,7 @@ func keyText(key *yaml.Node) (string, error) {
 		return string(data), err
 	}
 	if key.Style&yaml.TaggedStyle != 0 && key.ShortTag() != "!!str" {
-		return "", wrongAt(key, "a key cannot have the tag %s", key.ShortTag())
+		return "", wrongAt(key, "a key cannot have a YAML tag; a string that begins with ! needs quotes")
 	}
 	return string(jsonOf(key.Value)), nil
 }
@@ -219,7 +219,8 @@ func knownTag(node *yaml.Node, known ...string) error {
 	if tag == "!" || slices.Contains(known, tag) {
 		return nil
 	}
-	return wrongAt(node, "the tag %s is not supported: remove it; a string that begins with ! needs quotes", shown(tag))
+	// The tag is not quoted in the error: it may be a password that begins with "!".
+	return wrongAt(node, "this YAML tag is not supported: remove it; a string that begins with ! needs quotes")
 }
 
 // field converts the value of a field of a resource. One that is a text is taken as it is written,

@@ -145,7 +145,7 @@ func TestRefusedForms(t *testing.T) {
 		"backslashes":        {"f.yaml", func(s string) string { return strings.Replace(s, "shop\n    urls", "\"C:\\shop\"\n    urls", 1) }, `f.yaml:3: in double quotes, a backslash begins an escape; write '…' instead, or \\ for a backslash`},
 		"a colon":            {"f.yaml", func(s string) string { return strings.Replace(s, "name: Zoë", "name: Zoë: ", 1) }, `f.yaml:12: a string with ": " in it needs quotes`},
 		"no space":           {"f.yaml", func(s string) string { return strings.Replace(s, "name: ", "name:", 1) }, "f.yaml:4: on the line above, a space is missing after the colon"},
-		"a tag":              {"f.yaml", func(s string) string { return strings.Replace(s, "01067", "!include x", 1) }, "f.yaml:13: document: the tag !include is not supported: remove it; a string that begins with ! needs quotes"},
+		"a tag":              {"f.yaml", func(s string) string { return strings.Replace(s, "01067", "!include x", 1) }, "f.yaml:13: document: this YAML tag is not supported: remove it; a string that begins with ! needs quotes"},
 		"open quotes":        {"f.yaml", func(s string) string { return strings.Replace(s, "5s", "'5s", 1) }, "f.yaml:7: the quoted string that begins here is not closed"},
 		"stars":              {"f.yaml", func(s string) string { return strings.Replace(s, "[http://a", "[*.example.com", 1) }, "f.yaml:4: a string that begins with * needs quotes (or else an anchor of that name is missing)"},
 		"braces":             {"f.yaml", func(s string) string { return strings.Replace(s, "[http://a", "[/a/{id}", 1) }, `f.yaml:4: between [ and its closing bracket, a string with { needs quotes, as in ["/hello/{name}"]`},

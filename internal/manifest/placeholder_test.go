@@ -112,3 +112,23 @@ func TestMaxSize(t *testing.T) {
 		}
 	}
 }
+
+// An unquoted password may begin with any character that YAML gives a meaning. No error repeats it.
+func TestErrorsOmitUnquotedSecrets(t *testing.T) {
+	rejected := 0
+	for _, first := range "!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~" {
+		for _, rest := range []string{"hunter2", "hunter2 x", "!hunter2", "hunter2: x"} {
+			_, err := readString(Reader{}, "secrets:\n  - name: s\n    data: "+string(first)+rest+"\n")
+			if err == nil {
+				continue
+			}
+			rejected++
+			if strings.Contains(err.Error(), "hunter2") {
+				t.Errorf("%c%s: the error shows the secret: %v", first, rest, err)
+			}
+		}
+	}
+	if rejected == 0 {
+		t.Error("no value was rejected")
+	}
+}

@@ -139,9 +139,6 @@ func newConverter(options Options) *converter {
 	}
 }
 
-// quotedTag matches where a syntax error would show a password that begins with ! and has no quotes.
-var quotedTag = regexp.MustCompile(`the tag !\S*`)
-
 // Convert converts a file in YAML or JSON. The error joins a [*manifest.Error] for each problem.
 func Convert(text []byte, options Options) (*Result, error) {
 	c := newConverter(options)
@@ -151,7 +148,7 @@ func Convert(text []byte, options Options) (*Result, error) {
 		if !ok {
 			located = &manifest.Error{Err: err}
 		}
-		located.File, located.Err = c.File, errors.New(quotedTag.ReplaceAllString(located.Err.Error(), "a YAML tag"))
+		located.File = c.File
 		return nil, located
 	}
 	c.load(c.object("the file", root))

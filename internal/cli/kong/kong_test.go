@@ -285,7 +285,7 @@ func TestErrors(t *testing.T) {
 		`_format_version: "4.0"`:                         `kong.yml:1: the file: _format_version must be "1.1", "2.1" or "3.0"`,
 		version + "services:\n- name: a\n   url: x":      "kong.yml:4: ",
 		version + "services: []\nservices: []":           "kong.yml:3: duplicate key",
-		version + "consumers:\n- username: !hidden":      "kong.yml:3: a YAML tag is not supported",
+		version + "consumers:\n- username: !hidden":      "kong.yml:3: this YAML tag is not supported",
 		version + "service: [{name: a}]":                 `kong.yml:2: the file: unknown field "service"; did you mean services?`,
 		version + "services: [{name: a}]":                "kong.yml:2: service a: url or host is required",
 		version + "routes: [{paths: [/], service: x}]":   `kong.yml:2: route: service refers to "x", but the file has no such service`,
