@@ -8,9 +8,11 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -70,16 +72,23 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 						urls = append(urls, harness.NewUpstream(t, fmt.Sprint(i), kind).URL)
 					}
 				}
+				// A failing upstream is probed after a second, which changes the selection from then on. Only the first
+				// request, and those that end before a probe can be due, must be alike.
+				probed := slices.ContainsFunc(tt.upstreams, func(kind string) bool { return kind != harness.HTTP })
 				var got [2][]string
 				for i, g := range ways {
 					g.service(name, fields{"retries": 1, "proxy": json.RawMessage("{" + tt.proxy + "}")}, urls...)
 					g.route(name, name, tt.code, nil)
+					start := time.Now()
 					for n, status := range []int{200, 200, 500, 200, 200, 503, 200, 503, 503, 200, 503, 200} {
 						req := harness.Request{URL: fmt.Sprintf("/%s?status=%d&body=%d", name, status, n)}
 						if n%3 == 1 {
 							req.Method, req.Body = http.MethodPost, strings.NewReader(strings.Repeat("x", 1000*n))
 						}
 						a := g.do(req)
+						if probed && n > 0 && time.Since(start) >= time.Second {
+							break
+						}
 						health := g.do(harness.Request{URL: g.Admin + "/dgate/api/v1/service/default/" + name + "/health"})
 						if health.Status != http.StatusOK {
 							t.Fatal(health)
@@ -87,7 +96,9 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 						got[i] = append(got[i], fmt.Sprint(a.Status, a.Body, a.Header["X-Seen"], a.Header["Set-Cookie"], failsField.FindAllString(health.Body, -1)))
 					}
 				}
-				if diff := cmp.Diff(got[0], got[1]); diff != "" {
+				compared := min(len(got[0]), len(got[1]))
+				t.Logf("comparing %d requests", compared)
+				if diff := cmp.Diff(got[0][:compared], got[1][:compared]); diff != "" {
 					t.Errorf("through Caddy's reverse proxy (-), on the fast path (+):\n%s", diff)
 				}
 			})
