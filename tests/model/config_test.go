@@ -18,7 +18,7 @@ type object = map[string]any
 type config struct {
 	namespaces map[string]*namespace
 	hosts      map[string]string // the namespace of each host
-	subdomain  string            // of the hosts, to which requests are sent
+	subdomains []string          // of the hosts, to which requests are sent
 }
 
 type namespace struct {
@@ -40,7 +40,7 @@ type route struct {
 	module     bool // the guard module is the route's own
 	stripPath  bool
 	rewrite    bool
-	hosts      []string // with # for the subdomain
+	hosts      []string // with # for each subdomain
 	when       *condition
 }
 
@@ -153,7 +153,7 @@ func (n *namespace) put(r route) {
 }
 
 func (c config) clone() config {
-	out := config{namespaces: map[string]*namespace{}, hosts: maps.Clone(c.hosts), subdomain: c.subdomain}
+	out := config{namespaces: map[string]*namespace{}, hosts: maps.Clone(c.hosts), subdomains: c.subdomains}
 	for name, n := range c.namespaces {
 		out.namespaces[name] = &namespace{n.strict, n.jsonErrors, slices.Clone(n.use), slices.Clone(n.routes), n.keyVersion}
 		for i := range n.routes {
@@ -285,7 +285,13 @@ func (c config) resources(upstream string) map[resourceID]string {
 				fields["modules"] = []string{"guard"}
 			}
 			if r.hosts != nil {
-				fields["hosts"] = strings.Fields(strings.ReplaceAll(strings.Join(r.hosts, " "), "#", c.subdomain))
+				var hosts []string
+				for _, host := range r.hosts {
+					for _, subdomain := range c.subdomains {
+						hosts = append(hosts, strings.ReplaceAll(host, "#", subdomain))
+					}
+				}
+				fields["hosts"] = slices.Compact(hosts)
 			}
 			if r.when != nil {
 				fields["when"] = r.when.source

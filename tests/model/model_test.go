@@ -38,7 +38,7 @@ func TestAccessModel(t *testing.T) {
 		c := newCase(t)
 		c.generator = c.system.generator.focus(t)
 		c.config = c.generator.config(t, cases*1000)
-		c.config.subdomain = c.subdomain
+		c.config.subdomains = []string{c.subdomain}
 		c.store(t, c.config)
 		t.Repeat(map[string]func(*rapid.T){"browse": c.browse, "crowd": c.crowd, "respell": c.respell, "change": c.change})
 	}))
@@ -46,7 +46,7 @@ func TestAccessModel(t *testing.T) {
 		c := newCase(t)
 		c.generator = c.system.generator.focusOnCaches(t)
 		c.config = c.generator.cachingConfig(t, cases*1000)
-		c.config.subdomain = c.subdomain
+		c.config.subdomains = []string{c.subdomain}
 		c.store(t, c.config)
 		t.Repeat(map[string]func(*rapid.T){"crowd": c.crowd, "namesakes": c.namesakes, "resume": c.resume, "linger": c.linger, "write": c.write, "change": c.change})
 	}))

@@ -27,6 +27,7 @@ func TestRehearsalModel(t *testing.T) {
 		c := &testCase{system: s, subdomain: fmt.Sprint("case", cases), seen: seen}
 		c.generator = s.generator.focus(t)
 		c.config = c.generator.config(t, cases*1000)
+		c.config.subdomains = []string{c.subdomain + "rehearsed", c.subdomain + "promoted"}
 		addLedgers(t, c.config)
 		data := drawData(t)
 		c.admin(t, http.MethodPost, "/apply", operations(nil, data.resources()))
