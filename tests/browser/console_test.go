@@ -266,7 +266,7 @@ func consoleToken(_ *testing.T, _ *harness.Caddy, p page) {
 	p.do(chromedp.SendKeys("#token", "wrong"+kb.Enter))
 	p.see("dialog", "does not accept that token")
 	p.do(chromedp.SendKeys("#token", "abc"+kb.Enter))
-	p.see("h1", "Live")
+	p.see("h1", "Overview")
 	p.show("#/cluster")
 	p.see("td", "leader")
 }

@@ -77,6 +77,7 @@ func (p page) holdTail(site string) (watch func()) {
 		return none, err
 	})
 	p.open(site + "/dgate/")
+	p.show("#/live")
 	return func() { p.run(`(watchRequests(), "")`) }
 }
 

@@ -7,12 +7,14 @@ import { candidate } from "./views/candidate.ts";
 import { cluster } from "./views/cluster.ts";
 import { history as changes } from "./views/history.ts";
 import { live } from "./views/live.ts";
+import { overview } from "./views/overview.ts";
 import { resource } from "./views/resource.ts";
 import { resources } from "./views/resources.ts";
 import { search } from "./views/search.ts";
 
 /** The views that are not about the resources of a kind. Each gets the rest of the path. Some are for those who may see all namespaces. */
 const views: Record<string, { title: string; everywhere?: boolean; open: (path: string[]) => View }> = {
+  overview: { title: "Overview", open: overview },
   live: { title: "Live", open: live },
   history: { title: "History", open: changes },
   candidate: { title: "Candidate", open: candidate },
@@ -47,7 +49,7 @@ export function shell(access: Access) {
       h(
         "div",
         { class: "side" },
-        h("a", { class: "brand", href: "#/live" }, "DGate"),
+        h("a", { class: "brand", href: "#/overview" }, "DGate"),
         find,
         nav,
         who(access),
@@ -113,14 +115,14 @@ function show(nav: HTMLElement) {
   main.scrollTop = 0;
   document.title = `${shown.title} · DGate`;
   for (const a of nav.querySelectorAll("a")) {
-    if (a.hash === `#/${path[0] || "live"}`) a.setAttribute("aria-current", "page");
+    if (a.hash === `#/${path[0] || "overview"}`) a.setAttribute("aria-current", "page");
     else a.removeAttribute("aria-current");
   }
   nav.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
 }
 
-function open([name = "live", ...rest]: string[]): View {
-  const view = views[name || "live"];
+function open([name = "overview", ...rest]: string[]): View {
+  const view = views[name || "overview"];
   if (view) return view.open(rest);
   const kind = kindOf(name);
   if (!kind)
