@@ -170,7 +170,7 @@ func (b *bundler) declared(code []byte) string {
 		return ""
 	}
 	extra := ""
-	if strings.Contains(text, "exports") && exportsAssigned.MatchString(text) {
+	if assignsExports(code) {
 		extra = "exports: typeof exports === \"undefined\" ? undefined : exports, "
 	}
 	return fmt.Sprintf("\n;%s.declared = {%s%s};", runtimeParam, s.String(), extra)
@@ -258,5 +258,7 @@ func (b *bundler) lookup(spec, importer string) (string, bool) {
 	return "", false
 }
 
-// exportsAssigned finds modules that replace the whole exports object.
-var exportsAssigned = regexp.MustCompile(`(^|[^.\w$])exports\s*=[^=]`)
+var exportsAssigned = regexp.MustCompile(`exports\s*=[^=]`)
+
+// assignsExports reports whether a module replaces the whole exports object.
+func assignsExports(code []byte) bool { return findWord(exportsAssigned, code) != nil }

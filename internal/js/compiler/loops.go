@@ -6,14 +6,17 @@ import (
 	"github.com/dop251/goja/ast"
 )
 
-// emptyLoop matches loops with an empty body in esbuild's output.
-var emptyLoop = regexp.MustCompile(`\b(?:while|for) \([^()]*\) ?(?:;|\{\s*\})`)
+// These match loops with an empty body in esbuild's output. Each begins with a literal, which makes the search fast.
+var (
+	emptyWhile = regexp.MustCompile(`while \([^()]*\) ?(?:;|\{\s*\})`)
+	emptyFor   = regexp.MustCompile(`for \([^()]*\) ?(?:;|\{\s*\})`)
+)
 
 // positionEmptyLoops gives the loops that have neither a condition nor a body a position.
 // goja knows positions of expressions only, and would say of a script that was
 // interrupted in such a loop that it was at the expression before it, or at none.
 func positionEmptyLoops(program *ast.Program, code string) {
-	if !emptyLoop.MatchString(code) { // which is rare, and the rest takes a while
+	if !emptyWhile.MatchString(code) && !emptyFor.MatchString(code) { // which is rare, and the rest takes a while
 		return
 	}
 	walk(program, func(node any) {

@@ -46,15 +46,15 @@ func FindName(src Source, name string) (line, column int) {
 }
 
 // superCall matches super() calls, with false positives in comments.
-var superCall = regexp.MustCompile(`\bsuper\s*\(`)
+var superCall = regexp.MustCompile(`super\s*\(`)
 
 // superCalls returns where a module calls super, as goja writes positions: columns
 // count UTF-16 units.
 func superCalls(src Source) []string {
 	var list []string
 	rest, line, column := src.Code, 1, 1
-	for bytes.Contains(rest, []byte("super")) {
-		at := superCall.FindIndex(rest)
+	for {
+		at := findWord(superCall, rest)
 		if at == nil {
 			break
 		}
