@@ -261,7 +261,7 @@ func (a *App) Start() error {
 	if open {
 		a.node.Unlock(ctx) // with the keys of this configuration
 	}
-	return a.store(ctx)
+	return a.store(a.ctx) // compiling takes as long as the files need; each wait for the store has its own timeout
 }
 
 // Stop implements [caddy.App]. Requests may still be running, so nothing that they use is torn down here.

@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
@@ -73,8 +72,6 @@ func (a *App) offline(ctx context.Context) (*offline.Gateway, error) {
 // try plans changes in a store that is in memory and thrown away: that of the node may be in use, and is
 // not opened.
 func (a *App) try(ctx context.Context, changes []change.Change) (warnings []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, node.StartTimeout)
-	defer cancel()
 	g, err := a.offline(ctx)
 	if err != nil {
 		return nil, err

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net/http"
 	"sync"
-	"time"
 
 	"github.com/dop251/goja"
 	"go.uber.org/zap"
@@ -45,9 +44,6 @@ type gateway struct {
 	real *offline.Gateway
 	err  error // why there is none
 }
-
-// openTimeout is how long a gateway may take to open.
-const openTimeout = 30 * time.Second
 
 // newGateway is gateway(resources, options).
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -122,8 +118,7 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	if g.real != nil || g.err != nil {
 		return g.real, g.err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), openTimeout)
-	defer cancel()
+	ctx = context.WithoutCancel(ctx) // later tests share the result
 	real, err := offline.New(ctx, offline.Options{Network: g.back, Env: g.env, Logger: g.log})
 	if err == nil {
 		err = g.apply(ctx, real, g.first)

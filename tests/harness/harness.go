@@ -36,7 +36,7 @@ import (
 // Patience is how long the harness waits for anything that should happen soon. It is long because
 // a machine that runs tests is slow, with the race detector even more so; nothing waits for all of
 // it unless it is going to fail.
-const Patience = 60 * time.Second
+const Patience = 3 * time.Minute
 
 // Main runs the tests of a package. The commands "caddy" and "dgate-cli" are on their PATH.
 // With -short it runs none of them, because -short promises that no process is started.
