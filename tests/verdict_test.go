@@ -21,10 +21,10 @@ func outcomeOf(r *candidate.Report) string {
 	switch {
 	case len(r.Findings) > 0:
 		return r.Findings[0].Text
-	case len(r.Doubts) == 1:
+	case len(r.Reasons) == 1:
 		return candidate.Unchanged
 	}
-	return strings.Join(r.Doubts[1:], "; ")
+	return strings.Join(r.Reasons[1:], "; ")
 }
 
 // A rehearsal compares all that a module does, from the state in which the live request began.
@@ -75,7 +75,7 @@ func TestRehearsalOfState(t *testing.T) {
 }
 
 // What a rehearsal cannot see makes it inconclusive.
-func TestRehearsalDoubts(t *testing.T) {
+func TestRehearsalInconclusive(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, withLimits("cpu 10s"))

@@ -183,8 +183,8 @@ func verdictLine(r *candidate.Report) string {
 	switch {
 	case r.Verdict == "":
 		return ""
-	case len(r.Doubts) > 0:
-		return "verdict: " + oneLine(r.Verdict+": "+strings.Join(r.Doubts, "; ")) + "\n"
+	case len(r.Reasons) > 0:
+		return "verdict: " + oneLine(r.Verdict+": "+strings.Join(r.Reasons, "; ")) + "\n"
 	}
 	return "verdict: " + oneLine(r.Verdict) + "\n"
 }

@@ -34,9 +34,9 @@ func (g *Gateway) Check(ctx context.Context, db *state.DB, changes []change.Chan
 		return nil, err
 	}
 	warnings, err = c.compile(ctx)
-	doubts, invalid := c.checkConditions(changes)
+	conditionWarnings, invalid := c.checkConditions(changes)
 	err = errors.Join(err, invalid)
-	warnings = slices.Concat(warnings, ownWarnings(changes), doubts, c.stepWarnings(), c.missingServices(table, changes))
+	warnings = slices.Concat(warnings, ownWarnings(changes), conditionWarnings, c.stepWarnings(), c.missingServices(table, changes))
 	var stored *domains
 	if table != nil {
 		if err == nil {

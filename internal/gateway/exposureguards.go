@@ -134,7 +134,7 @@ func (e *exposure) traitsOf(step guard) policyinfo.Traits {
 }
 
 // moduleGuards reports whether a module can stop a request, in a stored plan and in a draft's plan. Modules
-// that only modify responses are not worth a warning. In doubt, a module can.
+// that only modify responses are not worth a warning. A module that cannot be analyzed counts as one that can.
 type moduleGuards struct{ before, after func(*Plan, guard) bool }
 
 func (c *checker) moduleGuards(ctx context.Context, table *Table) moduleGuards {

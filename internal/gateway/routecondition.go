@@ -112,10 +112,10 @@ func (c *checker) checkConditions(changes []change.Change) (warnings []string, _
 		if !ok || route.When == "" || route.Validate() != nil {
 			continue
 		}
-		doubts, err := policies.TryCondition(route.When)
+		found, err := policies.TryCondition(route.When)
 		errs = append(errs, c.locate(route.Key(), err)...)
-		for _, doubt := range doubts {
-			warnings = append(warnings, "route "+route.Name+": when "+doubt)
+		for _, warning := range found {
+			warnings = append(warnings, "route "+route.Name+": when "+warning)
 		}
 	}
 	return warnings, errors.Join(errs...)

@@ -50,7 +50,7 @@ func (c *comparison) compare() {
 	switch {
 	case undecided != "":
 	case !differs(d):
-		undecided = c.doubt(live, next)
+		undecided = c.whyUndecided(live, next)
 	case liveRun != nil:
 		d, undecided = confirm(live, c.replayLive(liveRun.Again()), next)
 	}

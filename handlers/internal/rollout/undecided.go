@@ -13,8 +13,8 @@ import (
 // cachePolicy does not run in replays, although it decides which requests reach modules and upstreams.
 const cachePolicy = "cache"
 
-// doubt says why two replays that agree do not show that the request would be handled as before, or returns "".
-func (c *comparison) doubt(live, next *outcome) string {
+// whyUndecided says why two replays that agree do not show that the request would be handled as before, or returns "".
+func (c *comparison) whyUndecided(live, next *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
 	cached := len(steps(c.live.Match, isCache)) > 0
 	switch {

@@ -120,7 +120,7 @@ func TestVerdict(t *testing.T) {
 		r.Counts = clean
 		tt.edit(rec, r)
 		if r.Conclude(rec, now); r.Verdict != tt.want || r.Untested[0].Kind != "route" {
-			t.Errorf("%s: %s %q, untested %v; want %s", name, r.Verdict, r.Doubts, r.Untested, tt.want)
+			t.Errorf("%s: %s %q, untested %v; want %s", name, r.Verdict, r.Reasons, r.Untested, tt.want)
 		}
 	}
 }

@@ -59,9 +59,9 @@ type Report struct {
 	// Index is the transaction that has promoted a canary.
 	Index   uint64   `json:"index,omitempty"`
 	Changes []Change `json:"changes"`
-	// Verdict is that of a rehearsal, so far. Doubts are the reasons for [Inconclusive].
+	// Verdict is that of a rehearsal, so far. Reasons explain [Inconclusive].
 	Verdict string   `json:"verdict,omitempty"`
-	Doubts  []string `json:"doubts,omitempty"`
+	Reasons []string `json:"reasons,omitempty"`
 	// Untested are the changes that no decided request of a rehearsal has exercised.
 	Untested []Change `json:"untested,omitempty"`
 	// Nodes have told what they have seen; Missing have not, or not until the end.
@@ -118,15 +118,15 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 	}
 	if r.Counts.Changed > 0 {
 		r.Verdict = Changed
-	} else if r.Doubts = r.doubts(rec); len(r.Doubts) > 0 {
+	} else if r.Reasons = r.reasons(rec); len(r.Reasons) > 0 {
 		r.Verdict = Inconclusive
 	} else {
 		r.Verdict = Unchanged
 	}
 }
 
-// doubts lists why a rehearsal without findings does not show that nothing would change.
-func (r *Report) doubts(rec *Record) (all []string) {
+// reasons lists why a rehearsal without findings does not show that nothing would change.
+func (r *Report) reasons(rec *Record) (all []string) {
 	open := r.Skipped
 	for _, n := range r.Undecided {
 		open += n

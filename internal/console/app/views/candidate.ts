@@ -39,7 +39,7 @@ interface Report {
   waiting?: string;
   changes: Change[];
   verdict?: "unchanged" | "changed" | "inconclusive";
-  doubts?: string[];
+  reasons?: string[];
   untested?: Change[];
   nodes: string[];
   missing: string[];
@@ -159,7 +159,7 @@ function summary(r: Report, actions: HTMLElement | false): HTMLElement {
         "State",
         `${r.mode === "canary" ? `A canary for ${percent(r.share ?? 0, 1)} of the clients` : "A rehearsal"} ${state}${r.reason ? `: ${r.reason}` : ""}`,
       ],
-      ["Verdict", r.verdict && [r.verdict, r.doubts?.join("; ")].filter(Boolean).join(": ")],
+      ["Verdict", r.verdict && [r.verdict, r.reasons?.join("; ")].filter(Boolean).join(": ")],
       ["Next", nextStep(r)],
       ["Namespace", r.namespace ?? "all"],
       ["Time", `since ${clock(r.began)}${r.ends ? `, until ${clock(r.ends)}` : ""}`],
