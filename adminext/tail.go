@@ -2,10 +2,14 @@ package adminext
 
 import (
 	"encoding/json"
+	"math"
 	"net/http"
+	"slices"
 	"strconv"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -34,6 +38,10 @@ func watch(c *call) (*reply, error) {
 	if err := c.checkFilter(filter); err != nil {
 		return nil, err
 	}
+	earlier, err := c.earlierFailures(filter, query.Get("since"))
+	if err != nil {
+		return nil, err
+	}
 	header := c.w.Header()
 	header.Set("Content-Type", "application/x-ndjson")
 	header.Set("Cache-Control", "no-store")
@@ -41,7 +49,7 @@ func watch(c *call) (*reply, error) {
 	header.Set("X-DGate-Index", strconv.FormatUint(c.shownIndex(), 10))
 	flush, lines := http.NewResponseController(c.w).Flush, json.NewEncoder(c.w)
 	// It ends with the client or its token, and needs no further answer then.
-	_ = c.app.Tail().Watch(c.r.Context(), filter, func(b tail.Batch) error {
+	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, earlier, func(b tail.Batch) error {
 		if err := c.stay(); err != nil {
 			return err
 		}
@@ -51,6 +59,36 @@ func watch(c *call) (*reply, error) {
 		return flush()
 	})
 	return &reply{sent: true}, nil
+}
+
+// earlierFailures returns the function that reads the first batch for the parameter since, or nil if that is empty.
+func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached []string) tail.Batch, error) {
+	if since == "" {
+		return nil, nil
+	}
+	reporter, err := c.stats()
+	if err != nil {
+		return nil, err
+	}
+	q := traffic.Query{Route: filter.Route, Limit: math.MaxInt32}
+	if q.Namespaces, err = c.visible(filter.Namespace); err != nil {
+		return nil, err
+	}
+	if q.From, err = parseMoment("since", since, time.Now()); err != nil {
+		return nil, err
+	}
+	if filter.Errors {
+		q.MinStatus = http.StatusInternalServerError
+	}
+	return func(unreached []string) tail.Batch {
+		found := reporter.Failures(c.r.Context(), q)
+		slices.Reverse(found.Events)
+		for _, id := range unreached {
+			found.Missing = append(found.Missing, reporter.Cluster.NameOf(id))
+		}
+		slices.Sort(found.Missing)
+		return tail.Batch{Events: found.Events, Since: found.From, Missing: slices.Compact(found.Missing)}
+	}, nil
 }
 
 // checkFilter refuses a namespace or a route that does not exist: nothing would ever be seen of it.

@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/rollout"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
 // readyTimeout is how long a request waits for the store to open.
@@ -130,19 +131,31 @@ func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Reques
 	return true
 }
 
-// record reports a finished request to the metrics, the candidate and tail.
+// record reports a finished request to the metrics, the candidate, the statistics and tail.
 func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, err error) {
-	gw, status := h.app.Gateway(), out.FinalStatus(err)
+	gw, state, status, took := h.app.Gateway(), route.state, out.FinalStatus(err), time.Since(route.began)
 	if route.Err != nil {
-		gw.CountUnmatched(status, time.Since(route.began))
+		gw.CountUnmatched(&route.Match, status, took)
 	} else {
-		route.Match.Count(status, time.Since(route.began))
-		route.Match.CountPolicy(route.state.Policy, status)
+		gw.Count(&route.Match, status, took)
+		route.Match.CountPolicy(state.Policy, status)
 	}
 	if route.rollout != nil {
-		route.rollout.End(status, out.Truncated(), route.state)
+		route.rollout.End(status, out.Truncated(), state)
 	}
-	if route.state.State.Watched {
-		gw.Tail.Add(route.state.TailEvent(r, route.host, status, err, route.began))
+	failed := status >= http.StatusBadRequest || state.Fault != nil
+	if !failed && !state.State.Watched {
+		return
+	}
+	event := tail.Event{Time: route.began, Took: took, Host: route.host, Status: status, Namespace: route.Match.Namespace()}
+	query := state.Describe(&event, r, err)
+	if failed {
+		reason := event.Reason
+		event.Reason = state.StoredReason(reason, err, &route.Match, query, r.Header)
+		gw.Traffic.Failed(&event)
+		event.Reason = reason
+	}
+	if gw.Tail.Watched() { // checked after Failed: whoever starts to watch meanwhile gets the failure in one of the two ways
+		gw.Tail.Add(event)
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
@@ -62,6 +63,8 @@ type Node struct {
 	Limiter *ratelimit.Limiter
 	// PolicyValues holds what policies keep across reloads, such as the keys of identity providers.
 	PolicyValues sync.Map
+	// Stats reports the statistics of all nodes.
+	Stats *traffic.Reporter
 	// Ready is closed when there is a table to route by.
 	Ready chan struct{}
 
@@ -105,7 +108,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 			candidateSubject: n.trials.hear,
 			tailSubject:      func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
 		},
-		Asked: map[string]func(context.Context, []byte) (any, error){healthSubject: n.serveHealth},
+		Asked: map[string]func(context.Context, []byte) (any, error){healthSubject: n.serveHealth, statsSubject: n.serveStats},
 	})
 	n.Keys = keyring.New(n.measured(), n.kekSource())
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbidden.list()})
@@ -118,6 +121,8 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	}, gateway.Options{Logger: zap.NewNop()})
 	n.Gateway.Secrets = n.Data
 	n.Gateway.Tail = tail.New(others{n.Store, tailSubject})
+	n.Gateway.Traffic = traffic.NewRecorder()
+	n.Stats = &traffic.Reporter{Recorder: n.Gateway.Traffic, Cluster: others{n.Store, statsSubject}, Node: &alerts{node: n, scans: map[string]quotaScan{}}}
 	n.Gateway.Dry = func() *gateway.Gateway { return n.dryGateway(cache) }
 	n.Storage = newStorage(n)
 	n.Certs = certs.New(certs.Node{Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Config: func() *certs.Config {
@@ -274,6 +279,7 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	following, cancel := context.WithCancel(context.Background())
 	n.started, n.cancel = true, cancel
 	n.startLimits(following) // before the table follows any change
+	n.startStats(following)
 	go n.follow(following, follower)
 	n.unlocking.Go(func() { n.Keys.Watch(following, n.unlocked) })
 	n.unlocking.Go(func() { followPurges(following) })

@@ -11,6 +11,7 @@ const (
 	limitsSubject = "limits"
 	tailSubject   = "tail"
 	healthSubject = "health"
+	statsSubject  = "stats"
 )
 
 // others are the other nodes of the cluster, to talk to about a subject.
@@ -28,4 +29,13 @@ func (o others) Others() []string { return o.store.Others() }
 // Tell gives one of them a message.
 func (o others) Tell(ctx context.Context, to string, message []byte) error {
 	return o.store.Tell(ctx, to, o.subject, message)
+}
+
+// NameOf returns the name of a node.
+func (o others) NameOf(id string) string { return o.store.NameOf(id) }
+
+// Ask sends one of them a request, and returns its response.
+func (o others) Ask(ctx context.Context, id string, request []byte) (response []byte, err error) {
+	err = o.store.Ask(ctx, id, o.subject, request, &response)
+	return response, err
 }

@@ -73,7 +73,12 @@ func (s *session) print(kind *resource.Kind, data json.RawMessage) error {
 	case formatYAML:
 		out, err = toYAML(data)
 	case formatTable:
-		out, err = toTable(kind, data)
+		if s.terminal && kind != nil {
+			data, err = readable(kind, data)
+		}
+		if err == nil {
+			out, err = toTable(kind, data)
+		}
 	case formatSource:
 		out, err = toSource(kind, data)
 	default:

@@ -102,6 +102,8 @@ type session struct {
 	flags   flags
 	warned  map[string]bool // the warnings printed so far
 
+	terminal bool // whether stdout is one
+
 	readAhead map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
 }
 
@@ -144,6 +146,7 @@ func (s *session) rootCommand() *cobra.Command {
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: s.program.Name != name},
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			s.chooseOutput(cmd)
 			if s.flags.version {
 				cmd.RunE = func(*cobra.Command, []string) error { return s.printVersion() }
 			}

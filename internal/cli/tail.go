@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -19,17 +20,22 @@ import (
 // tailCommand shows live requests.
 func (s *session) tailCommand() *cobra.Command {
 	var filter tail.Filter
+	var since string
 	cmd := &cobra.Command{
 		Use: "tail", Short: "Stream requests and module logs from all nodes", GroupID: groupNode,
 		Long: `Stream requests with their timings, and the console output of modules, from all nodes.
 With -o json, each event is one line of JSON. Under heavy traffic, some events are dropped
-and counted.`,
-		Example: "  " + s.program.Name + " tail --route shop --errors",
+and counted. With --since, the failed requests that the nodes have kept come first.`,
+		Example: "  " + s.program.Name + " tail --route shop --errors\n  " + s.program.Name + " tail --since 1h",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.connected(cmd, func(client *adminclient.Client) error {
 				query := url.Values{"errors": {strconv.FormatBool(filter.Errors)}, "route": {filter.Route}, "namespace": {s.flags.namespace}}
 				show := &tailLines{to: s.stdout, json: s.forPrograms(cmd)}
+				show.detailed, show.missing = since != "" || s.terminal, s.warnMissing
+				if show.awaitsEarlier = since != ""; show.awaitsEarlier {
+					query.Set("since", since)
+				}
 				if !show.json {
 					show.hints = s.stderr
 				}
@@ -43,6 +49,7 @@ and counted.`,
 	}
 	cmd.Flags().StringVar(&filter.Route, "route", "", "only requests of the route with this `name`")
 	cmd.Flags().BoolVar(&filter.Errors, "errors", false, "only 5xx responses and module errors")
+	cmd.Flags().StringVar(&since, "since", "", "start with the failed requests since this `duration` before now, or RFC 3339 time")
 	return cmd
 }
 
@@ -52,6 +59,10 @@ type tailLines struct {
 	hints io.Writer // is told once that the server answers; may be nil
 	json  bool
 	rest  []byte // the beginning of a batch
+
+	detailed      bool // lines also name the client and the upstream that has failed
+	awaitsEarlier bool // the next batch must have the earlier failures
+	missing       func(nodes []string)
 }
 
 // Write implements [io.Writer].
@@ -78,6 +89,11 @@ func (l *tailLines) Write(data []byte) (int, error) {
 }
 
 func (l *tailLines) show(batch tail.Batch) error {
+	if l.awaitsEarlier && batch.Since.IsZero() {
+		return errors.New("this server does not support --since: upgrade it")
+	}
+	l.awaitsEarlier = false
+	l.missing(batch.Missing)
 	var out bytes.Buffer
 	lines := json.NewEncoder(&out)
 	lines.SetEscapeHTML(false)
@@ -88,7 +104,10 @@ func (l *tailLines) show(batch tail.Batch) error {
 			}
 			continue
 		}
-		fmt.Fprintln(&out, eventLines(e))
+		if fmt.Fprint(&out, eventLines(e)); l.detailed {
+			fmt.Fprint(&out, oneLine(eventDetails(e)))
+		}
+		fmt.Fprintln(&out)
 	}
 	switch {
 	case batch.Missed > 0 && l.json:
@@ -131,6 +150,16 @@ func eventLine(e tail.Event) string {
 		parts = append(parts, "· "+why)
 	}
 	return strings.Join(parts, " ")
+}
+
+// eventDetails says whose request it was, and which upstream has failed.
+func eventDetails(e tail.Event) (text string) {
+	for _, detail := range [][2]string{{"failed upstream", e.FailedUpstream}, {"consumer", e.Consumer}, {"user", e.User}, {"client", e.Client}, {"canary", e.Canary}} {
+		if detail[1] != "" {
+			text += " · " + detail[0] + " " + detail[1]
+		}
+	}
+	return text
 }
 
 // short is a duration with three digits or so.

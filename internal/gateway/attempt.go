@@ -12,6 +12,8 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 	oteltrace "go.opentelemetry.io/otel/trace"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
 // Why an attempt was ended.
@@ -54,13 +56,24 @@ func (x *Exchange) begin(ctx context.Context, limit time.Duration) {
 }
 
 // ended counts the attempt.
-func (x *Exchange) ended(ctx context.Context, err error) {
+func (x *Exchange) ended(ctx context.Context, res *http.Response, err error) {
 	stats := x.plan.service.stats
 	stats.Took.Observe(time.Since(x.began))
 	x.trace.State.Step(x.began, "service", x.plan.names.Service)
-	if err != nil && ctx.Err() == nil && !x.stalled {
+	status := StatusClientClosed
+	switch {
+	case err == nil:
+		if status = res.StatusCode; status >= http.StatusInternalServerError || x.retriesOn(res) {
+			x.trace.Fault = &Fault{URL: x.now.label(), Status: status}
+		}
+	case tooLarge(err):
+		status = http.StatusRequestEntityTooLarge
+	case ctx.Err() == nil && !x.stalled:
 		stats.Failures.Add(1)
+		status, x.trace.Fault = http.StatusBadGateway, &Fault{URL: x.now.label(), Err: err}
 	}
+	stats.statuses.add(status)
+	x.gateway.Traffic.Changed(traffic.Key{Kind: traffic.Service, Namespace: x.plan.service.res.Namespace, Name: x.plan.service.res.Name}, &stats.meter, stats)
 	endSpan(x.span, err)
 	x.span = nil
 }
@@ -94,17 +107,22 @@ func (x *Exchange) Stalled() bool { return x.stalled }
 
 // blame says what an attempt without a response shows about its upstream.
 func (x *Exchange) blame(req *http.Request, err error, connecting bool) verdict {
-	_, tooLarge := errors.AsType[*http.MaxBytesError](err)
 	left := req.Context().Err() != nil
 	switch {
 	case left && connecting && time.Since(x.began) >= firstSkip: // clients may give up before connectTimeout
 		return faulty
-	case left, tooLarge, x.stalled:
+	case left, tooLarge(err), x.stalled:
 		return inconclusive
 	case connecting && !errors.Is(err, errTotalTimeout):
 		return unreachable
 	}
 	return faulty
+}
+
+// tooLarge reports whether an attempt has failed because the request body exceeds a limit.
+func tooLarge(err error) bool {
+	_, ok := errors.AsType[*http.MaxBytesError](err)
+	return ok
 }
 
 // judge records the verdict on the current attempt.

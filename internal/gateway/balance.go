@@ -144,7 +144,7 @@ func (x *Exchange) roundRobin(eligible []*Target) *Target {
 // take makes the next attempt go to t, unless t is nil.
 func (x *Exchange) take(t *Target) *Target {
 	if t != nil {
-		x.now, x.trace.Upstream = t, t.Dial
+		x.now, x.trace.target = t, t
 	}
 	return t
 }

@@ -3,17 +3,13 @@ package gateway
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
 // Bounds are the upper bounds of the buckets that durations are counted in. Hooks take
 // microseconds, event streams hours.
-var Bounds = [...]time.Duration{
-	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
-	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
-	10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
-	100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond,
-	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second,
-}
+var Bounds = traffic.Bounds
 
 // Durations counts how long something took. It is a fifth of the size of a Prometheus histogram,
 // of which every route, service and hook would need its own. Its methods may be called from any
@@ -41,4 +37,10 @@ func (d *Durations) Read() (atMost [len(Bounds)]uint64, count uint64, sum time.D
 		atMost[i] = count
 	}
 	return atMost, count + d.buckets[len(Bounds)].Load(), time.Duration(d.sum.Load())
+}
+
+func (d *Durations) addTo(c *traffic.Counts) {
+	for i := range d.buckets {
+		c.Histogram()[i] += d.buckets[i].Load()
+	}
 }

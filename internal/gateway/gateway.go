@@ -19,6 +19,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/hosts"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -68,6 +69,9 @@ type Gateway struct {
 	// Tail shows requests and consoles to those who watch, if it is not nil. It is set before the first request.
 	Tail *tail.Hub
 
+	// Traffic keeps statistics and failed requests, if it is not nil. It is set before the first request.
+	Traffic *traffic.Recorder
+
 	// Dry makes a gateway whose scripts have no effect, for rehearsals. It is set before the first request.
 	Dry func() *Gateway
 
@@ -92,6 +96,7 @@ type Gateway struct {
 	pools     pools
 	modules   modules
 	unmatched RouteStats
+	homeless  RouteStats // the unmatched requests without a namespace
 	builds    Durations
 }
 

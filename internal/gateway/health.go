@@ -6,6 +6,8 @@ import (
 	"iter"
 	"slices"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
 // Health is what is known of the upstreams of a service.
@@ -152,4 +154,44 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 	slices.Sort(lookups)
 	slices.Sort(upstreams)
 	return slices.Concat(secrets, lookups, upstreams)
+}
+
+// UnhealthyUpstreams yields the unhealthy upstreams and the failures of discovery in the selected namespaces, also those
+// of a canary.
+func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.Seq[traffic.Upstream] {
+	return func(yield func(traffic.Upstream) bool) {
+		seen := map[*service]bool{}
+		for n := range g.table.Load().served() {
+			if !selected(n.res.Name) {
+				continue
+			}
+			for _, s := range n.services {
+				if seen[s] {
+					continue
+				}
+				seen[s] = true
+				for _, problem := range g.health(s.pool.Load()).problems() {
+					if problem.Namespace, problem.Service = n.res.Name, s.res.Name; !yield(problem) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+func (h Health) problems() (all []traffic.Upstream) {
+	for _, up := range h.Upstreams {
+		if !up.Healthy {
+			all = append(all, traffic.Upstream{URL: up.Label, Address: up.Address, Since: up.Since.UTC().Truncate(time.Second), Error: up.Error})
+		}
+	}
+	healthy := len(h.Upstreams) - len(all)
+	if h.Discovery != "" {
+		all = append(all, traffic.Upstream{Error: "discovery: " + h.Discovery})
+	}
+	for i := range all {
+		all[i].Healthy, all[i].Total, all[i].Error = healthy, len(h.Upstreams), traffic.Redact(all[i].Error, "", nil)
+	}
+	return all
 }

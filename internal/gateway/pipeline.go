@@ -101,6 +101,9 @@ func (p *Plan) forward(w http.ResponseWriter, r *http.Request, x *Exchange, fw F
 	if err == nil {
 		err = fw.Forward(w, r)
 	}
+	if err != nil && x.now == nil && r.Context().Err() == nil { // no upstream is available
+		x.trace.Fault = &Fault{Err: err}
+	}
 	if err != nil && x.fallBack(r) {
 		err = fw.Forward(w, r)
 	}

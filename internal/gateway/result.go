@@ -22,7 +22,7 @@ func (x *Exchange) Result(req *http.Request, res *http.Response, err error, refu
 		}
 		err = x.timeout
 	}
-	x.ended(req.Context(), err)
+	x.ended(req.Context(), res, err)
 	switch {
 	case err != nil:
 		return x.attemptFailed(req, err, refused || !x.connected)

@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 )
 
@@ -22,6 +23,15 @@ type RouteStats struct {
 
 	responses, policies counts[Response]
 	labeled             counts[Series]
+	meter               traffic.Meter
+}
+
+// Totals implements [traffic.Source].
+func (s *RouteStats) Totals(c *traffic.Counts) {
+	s.Took.addTo(c)
+	for response, n := range s.responses.all {
+		c.AddStatus(response.Status, n)
+	}
 }
 
 // Response is a class of responses: a status, and the policy that responded if one did.
@@ -106,7 +116,17 @@ type ServiceStats struct {
 	// Failures counts attempts without an answer, those of clients that left excepted.
 	Failures atomic.Uint64
 
-	used atomic.Bool // an attempt has begun
+	used     atomic.Bool // an attempt has begun
+	statuses counts[int]
+	meter    traffic.Meter
+}
+
+// Totals implements [traffic.Source].
+func (s *ServiceStats) Totals(c *traffic.Counts) {
+	s.Took.addTo(c)
+	for status, n := range s.statuses.all {
+		c.AddStatus(status, n)
+	}
 }
 
 // HookStats counts the calls of one hook of one module.
@@ -153,8 +173,12 @@ func (m *modules) drop(name Names) {
 	}
 }
 
-// Count counts a request that has been answered with status.
-func (m Match) Count(status int, took time.Duration) { m.Plan.stats.observe(status, took) }
+// Count counts a request of a route that has ended with status.
+func (g *Gateway) Count(m *Match, status int, took time.Duration) {
+	s := m.Plan.stats
+	s.observe(status, took)
+	g.Traffic.Changed(traffic.Key{Kind: traffic.Route, Namespace: m.Plan.names.Namespace, Name: m.Plan.names.Route}, &s.meter, s)
+}
 
 // Stats are those of the route.
 func (m Match) Stats() *RouteStats { return m.Plan.stats }
@@ -167,7 +191,24 @@ func (m Match) CountPolicy(name string, status int) {
 }
 
 // CountUnmatched counts a request that no route took.
-func (g *Gateway) CountUnmatched(status int, took time.Duration) { g.unmatched.observe(status, took) }
+// Metrics have one series for all of them, and statistics one for each namespace.
+func (g *Gateway) CountUnmatched(m *Match, status int, took time.Duration) {
+	g.unmatched.observe(status, took)
+	s := &g.homeless
+	if m.namespace != nil {
+		s = m.namespace.unmatched
+	}
+	s.observe(status, took)
+	g.Traffic.Changed(traffic.Key{Kind: traffic.Route, Namespace: m.Namespace()}, &s.meter, s)
+}
+
+// Namespace returns the name of the request's namespace, or "" if it has none.
+func (m Match) Namespace() string {
+	if m.namespace == nil {
+		return ""
+	}
+	return m.namespace.res.Name
+}
 
 // Routes gives what was counted of each route that there is. Last are the requests that no route
 // took, without names.

@@ -67,6 +67,7 @@ type namespace struct {
 	cors       *Chain   // its CORS steps if it has errors: json, or nil
 	services   map[string]*service
 	plans      map[string]*Plan // by route
+	unmatched  *RouteStats
 
 	scheduled map[string]*scheduled // by module
 }
@@ -104,8 +105,9 @@ type Names struct{ Namespace, Route, Service, Module string }
 // Trace tells what became of a request, while it runs and afterwards.
 type Trace struct {
 	Names
-	// Upstream is the address of the upstream that was tried last, or "".
-	Upstream string
+	// Fault is the last failure of the service, or nil. Another upstream may have served the request after it.
+	Fault  *Fault
+	target *Target // that was tried last, or nil
 	// State is what the scripts of the request share.
 	State hook.State
 	// Guards counts what the request has met that may refuse another one for the same URL. A cache does not
@@ -113,6 +115,31 @@ type Trace struct {
 	Guards int
 	// Answered, if it is not nil, sees what an upstream has answered, or why it has not. It may replace the body.
 	Answered func(*http.Response, error)
+}
+
+// Fault is an attempt that got no response, a 5xx response or one with a status of retryOn.
+type Fault struct {
+	// URL is that of the upstream, without its query. It is empty if the service had no upstream to try.
+	URL string
+	// Err says what happened. It is nil if the upstream has responded with Status.
+	Err    error
+	Status int
+}
+
+// Upstream returns the address of the upstream that was tried last, or "".
+func (t *Trace) Upstream() string {
+	if t.target == nil {
+		return ""
+	}
+	return t.target.Dial
+}
+
+// CalledService returns the name of the service if the request has got as far as that, or else "".
+func (t *Trace) CalledService() string {
+	if t.target == nil && t.Fault == nil {
+		return ""
+	}
+	return t.Service
 }
 
 // meet notes a module on the way of the request. One that only answers is like an upstream.
@@ -192,6 +219,11 @@ func compile(objs *objects, prev *namespace, unit func([]*resource.Module) *code
 	}()
 	n := &namespace{
 		res: objs.namespace, services: make(map[string]*service, len(objs.services)), plans: make(map[string]*Plan, len(objs.routes)),
+	}
+	if prev != nil {
+		n.unmatched = prev.unmatched
+	} else {
+		n.unmatched = new(RouteStats)
 	}
 	for name, res := range objs.services {
 		var before *service

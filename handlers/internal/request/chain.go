@@ -56,7 +56,7 @@ func (c *Counted) Has(key ratelimit.Key) bool {
 // err are those of the handler that has returned.
 func (s *State) Throttled(w http.ResponseWriter, err error) bool {
 	switch {
-	case s.Upstream != "":
+	case s.Upstream() != "":
 		return false
 	case s.Limited:
 		return true

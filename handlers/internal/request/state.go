@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -14,7 +13,6 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
 // State records what happened to a request, for placeholders, the access log and tail.
@@ -141,7 +139,7 @@ func (s *State) Field(name string) string {
 
 func (s *State) allFields(yield func(field) bool) {
 	standard := []field{
-		{"namespace", s.Namespace}, {"route", s.Route}, {"service", s.Service}, {"module", s.Module}, {"upstream", s.Upstream}, {"policy", s.Policy},
+		{"namespace", s.Namespace}, {"route", s.Route}, {"service", s.Service}, {"module", s.Module}, {"upstream", s.Upstream()}, {"policy", s.Policy},
 	}
 	for _, list := range [...][]field{standard, s.fields.all()} {
 		for _, f := range list {
@@ -177,20 +175,4 @@ func (s *State) MarshalLogObject(enc zapcore.ObjectEncoder) error {
 		enc.AddString("reason", s.Reason)
 	}
 	return nil
-}
-
-// TailEvent describes a finished request, with the method and path that the client sent.
-func (s *State) TailEvent(r *http.Request, host string, status int, err error, began time.Time) tail.Event {
-	reason := s.Reason
-	if reason == "" && err != nil {
-		reason = Reason(err)
-	}
-	if original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
-		r = &original
-	}
-	return tail.Event{
-		Time: began, Took: time.Since(began), Method: r.Method, Host: host, Path: r.URL.Path, Status: status,
-		Namespace: s.Namespace, Route: s.Route, Module: s.Module, Service: s.Service, Upstream: s.Upstream,
-		Steps: s.State.Steps, Policy: s.Policy, Reason: reason,
-	}
 }

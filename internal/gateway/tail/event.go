@@ -25,18 +25,40 @@ type Event struct {
 	// Took is how long the answer took, until its end.
 	Took time.Duration `json:"took,omitempty"`
 	// Steps are what the request went through, in the order of their ends.
-	Steps    []Step `json:"steps,omitempty"`
+	Steps []Step `json:"steps,omitempty"`
+	// Service is empty unless the request has got as far as the service. Upstream is the address that was tried last.
 	Service  string `json:"service,omitempty"`
 	Upstream string `json:"upstream,omitempty"`
+	// FailedUpstream is the URL of the last upstream that failed, also if another one has served the request.
+	FailedUpstream string `json:"failedUpstream,omitempty"`
 	// Policy has answered instead of the service.
 	Policy string `json:"policy,omitempty"`
 	// Reason is why a policy has refused, or what went wrong.
 	Reason string `json:"reason,omitempty"`
+	// Consumer is the owner of the API key. Without one, User is the ID that another policy has authenticated.
+	Consumer string `json:"consumer,omitempty"`
+	User     string `json:"user,omitempty"`
+	// Client is the client's IP address.
+	Client string `json:"client,omitempty"`
+	// Canary is the ID of the canary that has served the request.
+	Canary string `json:"canary,omitempty"`
 
 	// Level and Message are those of a line.
 	Level   string `json:"level,omitempty"`
 	Message string `json:"message,omitempty"`
 }
+
+// End is when the request ended.
+func (e *Event) End() time.Time { return e.Time.Add(e.Took) }
+
+// identity tells requests apart.
+type identity struct {
+	node  string
+	began int64
+	took  time.Duration
+}
+
+func (e *Event) identity() identity { return identity{e.Node, e.Time.UnixNano(), e.Took} }
 
 // Step is a hook or an attempt to reach an upstream.
 type Step struct {

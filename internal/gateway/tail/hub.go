@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -69,7 +70,7 @@ func (h *Hub) Watched() bool { return h != nil && h.watched.Load() > 0 }
 // Add shows an event to those who watch. It never waits for them.
 func (h *Hub) Add(e Event) {
 	e.Node = h.cluster.Self()
-	e.Path, e.Host, e.Reason, e.Message = cut(e.Path), cut(e.Host), cut(e.Reason), cut(e.Message)
+	e.Path, e.Host, e.Reason, e.Message, e.User = cut(e.Path), cut(e.Host), cut(e.Reason), cut(e.Message), cut(e.User)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for q := range h.queues {
@@ -79,10 +80,8 @@ func (h *Hub) Add(e Event) {
 	}
 }
 
-// join adds a reader, until leave is called.
+// join adds a reader, until leave is called. The caller holds mu, and that of leave does not.
 func (h *Hub) join(q *queue) (leave func()) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	h.queues[q] = true
 	h.watched.Add(1)
 	return func() {
@@ -103,11 +102,17 @@ type message struct {
 // Watch calls show with what is seen on all nodes, until ctx ends or show fails. The first batch is empty: from
 // then on nothing is missed on this node.
 func (h *Hub) Watch(ctx context.Context, filter Filter, show func(Batch) error) error {
+	return h.WatchAfter(ctx, filter, nil, show)
+}
+
+// WatchAfter is [Hub.Watch] with a first batch of earlier events, unless earlier is nil. That is called once the other
+// nodes send their events, and gets the IDs of those that could not be reached. No event of it is shown again.
+func (h *Hub) WatchAfter(ctx context.Context, filter Filter, earlier func(unreached []string) Batch, show func(Batch) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	q, id := newQueue(filter), rand.Text()
-	defer h.join(q)()
 	h.mu.Lock()
+	defer h.join(q)()
 	h.here[id] = q
 	h.mu.Unlock()
 	defer func() {
@@ -115,8 +120,20 @@ func (h *Hub) Watch(ctx context.Context, filter Filter, show func(Batch) error) 
 		defer h.mu.Unlock()
 		delete(h.here, id)
 	}()
-	go h.ask(ctx, message{Watch: id, Filter: &filter})
-	if err := show(Batch{}); err != nil {
+	subscription, err := json.Marshal(message{Watch: id, Filter: &filter})
+	if err != nil {
+		return err
+	}
+	go h.ask(ctx, subscription)
+	var first Batch
+	if earlier != nil {
+		first = earlier(h.tellAll(ctx, subscription))
+	}
+	shown := make(map[identity]bool, len(first.Events))
+	for i := range first.Events {
+		shown[first.Events[i].identity()] = true
+	}
+	if err := show(first); err != nil {
 		return err
 	}
 	for {
@@ -124,6 +141,7 @@ func (h *Hub) Watch(ctx context.Context, filter Filter, show func(Batch) error) 
 		if !ok {
 			return nil
 		}
+		batch.Events = slices.DeleteFunc(batch.Events, func(e Event) bool { return shown[e.identity()] })
 		if err := show(batch); err != nil {
 			return err
 		}
@@ -132,23 +150,32 @@ func (h *Hub) Watch(ctx context.Context, filter Filter, show func(Batch) error) 
 }
 
 // ask tells the other nodes that this one watches, again and again.
-func (h *Hub) ask(ctx context.Context, m message) {
-	data, err := json.Marshal(m)
-	if err != nil {
-		return
-	}
+func (h *Hub) ask(ctx context.Context, data []byte) {
 	tick := time.NewTicker(renewal)
 	defer tick.Stop()
 	for {
-		for _, other := range h.cluster.Others() {
-			go h.tell(ctx, other, data)
-		}
+		go h.tellAll(ctx, data)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// tellAll sends a message to the other nodes, and returns those that did not get it.
+func (h *Hub) tellAll(ctx context.Context, data []byte) (unreached []string) {
+	unreached = slices.Clone(h.cluster.Others())
+	var wg sync.WaitGroup
+	for i, other := range unreached {
+		wg.Go(func() {
+			if h.tell(ctx, other, data) {
+				unreached[i] = ""
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(unreached, func(id string) bool { return id == "" })
 }
 
 // tell says something to another node. One that is not there is asked again.
@@ -185,14 +212,17 @@ func (h *Hub) Hear(from string, data []byte) error {
 	}
 	ctx, cancel := context.WithCancel(h.open)
 	h.leases[id] = time.AfterFunc(lease, cancel)
-	h.serving.Go(func() { h.serve(ctx, id, from, m) })
+	q := newQueue(*m.Filter)
+	leave := h.join(q) // before the other node learns that it watches
+	h.serving.Go(func() {
+		defer leave()
+		h.serve(ctx, id, from, m, q)
+	})
 	return nil
 }
 
 // serve tells another node what is seen here, until its lease ends.
-func (h *Hub) serve(ctx context.Context, id, to string, m message) {
-	q := newQueue(*m.Filter)
-	defer h.join(q)()
+func (h *Hub) serve(ctx context.Context, id, to string, m message, q *queue) {
 	defer func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()

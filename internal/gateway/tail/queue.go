@@ -3,6 +3,7 @@ package tail
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // maxQueued is how many events wait for a slow reader. The next ones are left out, and counted.
@@ -13,6 +14,10 @@ type Batch struct {
 	Events []Event `json:"events,omitempty"`
 	// Missed is how many more there were.
 	Missed uint64 `json:"missed,omitempty"`
+	// Since is set on a first batch that has the failed requests since that time. Missing names the nodes whose
+	// requests it lacks.
+	Since   time.Time `json:"since,omitzero"`
+	Missing []string  `json:"missing,omitempty"`
 }
 
 // queue has the events that one reader waits for.

@@ -1,0 +1,179 @@
+package adminext
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// StatsReporter is an [App] that keeps request statistics.
+type StatsReporter interface {
+	// Stats queries all nodes. It is called after State.
+	Stats() *traffic.Reporter
+}
+
+// The default lengths of lists.
+const (
+	defaultRows     = 20
+	defaultFailures = 100
+)
+
+// statsQuery runs one kind of query.
+type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, error)
+
+// statistics returns the endpoint of a query that takes params, beside those that all take.
+func statistics(run statsQuery, params ...string) methods {
+	params = append(params, "namespace", "consistency", "index")
+	return methods{http.MethodGet: {need: reads, run: func(c *call) (*reply, error) {
+		values := c.r.URL.Query()
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			if !slices.Contains(params, name) {
+				return nil, badParam("unknown parameter %q: use %s", name, strings.Join(params, ", "))
+			}
+			if len(values[name]) > 1 {
+				return nil, badParam("%s must be given only once", name)
+			}
+		}
+		q, err := parseStatsQuery(values, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		if q.Namespaces, err = c.visible(values.Get("namespace")); err != nil {
+			return nil, err
+		}
+		reporter, err := c.stats()
+		if err != nil {
+			return nil, err
+		}
+		return okReply(run(c.r.Context(), reporter, q))
+	}}}
+}
+
+func (c *call) stats() (*traffic.Reporter, error) {
+	app, ok := c.app.(StatsReporter)
+	if !ok {
+		return nil, refuse(http.StatusNotImplemented, resource.BadRequest, "this server keeps no statistics")
+	}
+	return app.Stats(), nil
+}
+
+// visible returns the namespaces that the parameter namespace selects for the caller, or nil for all.
+func (c *call) visible(namespace string) ([]string, error) {
+	switch {
+	case namespace != "" && namespace != everywhere:
+		return []string{namespace}, c.rights.in(namespace)
+	case c.rights.everywhere():
+		return nil, nil
+	case len(c.rights.Namespaces) == 0:
+		return nil, c.rights.in(everywhere)
+	}
+	return c.rights.Namespaces, nil
+}
+
+func badParam(format string, args ...any) error {
+	return resource.Errorf(resource.BadRequest, format, args...)
+}
+
+func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err error) {
+	q.Route, q.Service, q.Consumer = values.Get("route"), values.Get("service"), values.Get("consumer")
+	if q.From, err = parseMoment("since", cmp.Or(values.Get("since"), "1h"), now); err != nil {
+		return q, err
+	}
+	if text := values.Get("until"); text != "" {
+		if q.To, err = parseMoment("until", text, now); err != nil {
+			return q, err
+		}
+		if !q.From.Before(q.To) {
+			return q, badParam("since must be before until; its default is 1h")
+		}
+	}
+	if text := values.Get("step"); text != "" {
+		if q.Step, err = time.ParseDuration(text); err != nil || q.Step <= 0 || q.Step > traffic.MaxStep {
+			return q, badParam("step must be a duration of up to 12h, such as 5m")
+		}
+	}
+	if text := values.Get("limit"); text != "" {
+		if q.Limit, err = strconv.Atoi(text); err != nil || q.Limit < 1 || q.Limit > traffic.MaxRows {
+			return q, badParam("limit must be a number from 1 to %d", traffic.MaxRows)
+		}
+	}
+	if text := values.Get("status"); text != "" {
+		low, high := text, text
+		if class, ok := strings.CutSuffix(text, "xx"); ok {
+			low, high = class+"00", class+"99"
+		}
+		q.MinStatus, _ = strconv.Atoi(low) // 0 if it is no number
+		if q.MaxStatus, _ = strconv.Atoi(high); q.MinStatus < 100 || q.MaxStatus > 999 {
+			return q, badParam("status must be a status such as 429, or a class such as 5xx")
+		}
+	}
+	order := values.Get("sort")
+	if q.ByRequests = order == "requests"; !q.ByRequests && order != "" && order != "failures" {
+		return q, badParam("sort must be failures or requests")
+	}
+	return q, nil
+}
+
+// parseMoment parses a time, or a duration before now.
+func parseMoment(name, text string, now time.Time) (time.Time, error) {
+	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+		return now.Add(-ago), nil
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil || t.IsZero() {
+		return t, badParam("%s must be a duration before now, such as 15m or 24h, or a time such as 2026-01-02T15:04:05Z", name)
+	}
+	return t, nil
+}
+
+// retained limits the range of a query to the time for which there are statistics.
+func retained(q traffic.Query) traffic.Query {
+	now := time.Now()
+	clamp := func(t time.Time) time.Time { return now.Add(-min(max(now.Sub(t), 0), traffic.Retention)) }
+	q.From, q.To = clamp(q.From), clamp(cmp.Or(q.To, now))
+	return q
+}
+
+func statsSeries(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	if q.Route != "" && q.Service != "" {
+		return nil, badParam("give either route or service, not both")
+	}
+	return r.Series(ctx, retained(q)), nil
+}
+
+func statsRoutes(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	q.Kind, q.Limit = traffic.Route, cmp.Or(q.Limit, defaultRows)
+	return r.Ranking(ctx, retained(q)), nil
+}
+
+func statsServices(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	q.Kind, q.Limit = traffic.Service, cmp.Or(q.Limit, defaultRows)
+	return r.Ranking(ctx, retained(q)), nil
+}
+
+func statsFailures(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	q.Limit = cmp.Or(q.Limit, defaultFailures)
+	return r.Failures(ctx, q), nil
+}
+
+func statsUpstreams(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	return r.Upstreams(ctx, q), nil
+}
+
+func statsCertificates(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	return r.Certificates(ctx, q), nil
+}
+
+func statsQuotas(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	q.Limit = cmp.Or(q.Limit, defaultRows)
+	return r.Quotas(ctx, q)
+}

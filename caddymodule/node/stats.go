@@ -1,0 +1,117 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// startStats loads the request statistics, and samples and saves them until ctx ends.
+func (n *Node) startStats(ctx context.Context) {
+	path := ""
+	if !n.key.Memory {
+		path = filepath.Join(n.key.Dir, "statistics")
+	}
+	run := n.Gateway.Traffic.Start(path, n.logger)
+	n.unlocking.Go(func() { run(ctx) })
+}
+
+// serveStats responds to the query of another node.
+func (n *Node) serveStats(_ context.Context, request []byte) (any, error) {
+	if !n.Open() {
+		return nil, resource.Errorf(resource.NoLeader, "this node is starting")
+	}
+	return n.Stats.Respond(request)
+}
+
+// alerts implements [traffic.Node].
+type alerts struct {
+	node *Node
+
+	mu    sync.Mutex
+	scans map[string]quotaScan // by namespace
+}
+
+// UnhealthyUpstreams implements [traffic.Node].
+func (a *alerts) UnhealthyUpstreams(selected func(string) bool) iter.Seq[traffic.Upstream] {
+	return a.node.Gateway.UnhealthyUpstreams(selected)
+}
+
+// ExpiringCertificates implements [traffic.Node].
+func (a *alerts) ExpiringCertificates(selected func(string) bool) iter.Seq[traffic.Certificate] {
+	return a.node.Certs.Expiring(selected)
+}
+
+// Counters are stored by hash, so finding full ones means to look up each pair of a consumer and a limit.
+const (
+	// maxQuotaChecks bounds the pairs of a namespace. They take about a second.
+	maxQuotaChecks = 2_000_000
+	// reusePerCheck is how long a result is reused for each pair, so that polling takes a few percent of a core.
+	reusePerCheck = 100 * time.Microsecond
+	// maxReuse bounds that time. Results of up to minReused pairs are not reused.
+	maxReuse  = time.Minute
+	minReused = 1000
+)
+
+// quotaScan is the result for one namespace.
+type quotaScan struct {
+	near       []traffic.Quota
+	incomplete bool
+	expires    time.Time
+}
+
+// NearQuota implements [traffic.Node].
+func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (near []traffic.Quota, incomplete bool, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	maps.DeleteFunc(a.scans, func(_ string, s quotaScan) bool { return !time.Now().Before(s.expires) })
+	quotas := ratelimit.QuotasOf(a.node.Limiter, a.node.Gateway.Table())
+	for _, namespace := range slices.Sorted(maps.Keys(quotas)) {
+		if !selected(namespace) {
+			continue
+		}
+		scan, ok := a.scans[namespace]
+		if !ok {
+			if scan, err = a.scan(ctx, namespace, quotas[namespace]); err != nil {
+				return nil, false, err
+			}
+			a.scans[namespace] = scan
+		}
+		near, incomplete = append(near, scan.near...), incomplete || scan.incomplete
+	}
+	return near, incomplete, nil
+}
+
+func (a *alerts) scan(ctx context.Context, namespace string, quotas ratelimit.Quotas) (scan quotaScan, err error) {
+	checks := 0
+	err = a.node.Store.DB().View(func(r *state.Reader) error {
+		for record, err := range r.Page(ctx, "consumer", namespace, "", 0) {
+			if checks += len(quotas); err != nil || checks > maxQuotaChecks {
+				scan.incomplete = true
+				return err
+			}
+			var stored struct{ Plan string }
+			if err := json.Unmarshal(record.Data, &stored); err != nil {
+				return err
+			}
+			for _, q := range quotas.Near(&resource.Consumer{Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan}) {
+				scan.near = append(scan.near, traffic.Quota{Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q})
+			}
+		}
+		return nil
+	})
+	if checks > minReused {
+		scan.expires = time.Now().Add(min(time.Duration(checks)*reusePerCheck, maxReuse))
+	}
+	return scan, err
+}

@@ -1,0 +1,80 @@
+package request
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strconv"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+// Describe completes the event of a finished request, with the method and path that the client sent. It returns the
+// query that the client sent.
+func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query string) {
+	e.Method, e.Path, query = r.Method, r.URL.Path, r.URL.RawQuery
+	if original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
+		e.Method, e.Path, query = original.Method, original.URL.Path, original.URL.RawQuery
+	}
+	e.Route, e.Module, e.Service, e.Upstream = s.Route, s.Module, s.CalledService(), s.Upstream()
+	e.Steps, e.Policy, e.Reason, e.Client = s.State.Steps, s.Policy, s.reason(e.Status, err), ClientIP(r)
+	if s.Fault != nil {
+		e.FailedUpstream = s.Fault.URL
+	}
+	if s.InCanary {
+		e.Canary = s.Canary
+	}
+	if s.State.Consumer != nil {
+		e.Consumer = consumerName(s.State.Consumer)
+	} else if s.verified != 0 {
+		if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
+			e.User, _ = repl.GetString("http.auth.user.id")
+		}
+	}
+	return query
+}
+
+// reason says why a request has failed, or why an upstream has.
+func (s *State) reason(status int, err error) string {
+	switch {
+	case s.Reason != "":
+		return s.Reason
+	case err != nil:
+		return Reason(err)
+	case s.State.Failure != nil && status >= http.StatusBadRequest: // errorHandler has responded
+		return s.State.Failure.Error()
+	case s.Fault == nil:
+		return ""
+	case s.Fault.Err != nil:
+		return traffic.Redact(Reason(s.Fault.Err), "", nil)
+	}
+	return "the upstream responded with " + strconv.Itoa(s.Fault.Status)
+}
+
+// StoredReason returns the reason of an event without credentials, query values or parts of bodies.
+func (s *State) StoredReason(reason string, err error, m *gateway.Match, query string, header http.Header) string {
+	if failed, ok := errors.AsType[*js.Error](cmp.Or(err, s.State.Failure)); ok {
+		return m.ScriptReason(failed)
+	}
+	return traffic.Redact(reason, query, header)
+}
+
+// consumerName returns the name in the JSON of a consumer, which is its first member as the store writes it.
+func consumerName(data []byte) string {
+	if rest, ok := bytes.CutPrefix(data, []byte(`{"name":"`)); ok {
+		if name, _, ok := bytes.Cut(rest, []byte(`"`)); ok && bytes.IndexByte(name, '\\') < 0 {
+			return string(name)
+		}
+	}
+	var consumer struct{ Name string }
+	_ = json.Unmarshal(data, &consumer) // it has no name then
+	return consumer.Name
+}

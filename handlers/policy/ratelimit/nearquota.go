@@ -1,0 +1,68 @@
+package ratelimit
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// nearShare is the part of a limit from which a consumer is near it.
+const nearShare = 0.8
+
+// Quotas are the limits of a namespace that [Usage] lists, prepared to check many consumers. They are for the dgate app.
+type Quotas []*sharedUse
+
+// sharedUse is a limit with the resources that use it.
+type sharedUse struct {
+	use
+	owners []string
+}
+
+// QuotasOf returns the quotas of a table by namespace.
+func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quotas {
+	type identity struct {
+		key     ratelimit.Key
+		options *RateLimit
+	}
+	all, known := map[string]Quotas{}, map[identity]*sharedUse{}
+	for u := range uses(limiter, table) {
+		if _, ok := u.consumer(&resource.Consumer{Name: "any"}); !ok || u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota {
+			continue
+		}
+		id := identity{u.key(u.place, client{}), u.RateLimit}
+		if known[id] == nil {
+			known[id] = &sharedUse{use: u}
+			all[u.namespace()] = append(all[u.namespace()], known[id])
+		}
+		known[id].owners = append(known[id].owners, u.owner.Kind+" "+u.owner.Name)
+	}
+	for _, u := range known {
+		slices.Sort(u.owners)
+		u.owners = slices.Compact(u.owners)
+		u.owners = u.owners[:min(len(u.owners), maxOwners)]
+	}
+	return all
+}
+
+// maxOwners bounds the resources that are named for one quota.
+const maxOwners = 10
+
+// Near returns the quotas that a consumer of their namespace has nearly used up.
+func (all Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
+	for _, u := range all {
+		who, _ := u.consumer(consumer)
+		rule := u.ruleOf(consumer.Plan)
+		claim, _ := u.claim(u.place, who, rule)
+		claim.Mode = ratelimit.Peek
+		if used := u.env.Limiter.Decide(&claim).Used; used == 0 || float64(used) < nearShare*float64(rule.Limit()) {
+			continue
+		}
+		quota := u.quota(claim)
+		quota.Of = u.owners
+		near = append(near, *quota)
+	}
+	return near
+}

@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+)
+
+// statsFlags are the help texts of the flags of stats, which are named like the parameters of the admin API.
+var statsFlags = map[string]string{
+	"since":    "start of the range: a `duration` before now, or an RFC 3339 time (default 1h)",
+	"until":    "end of the range: a `duration` before now, or an RFC 3339 time (default now)",
+	"step":     "minimum `duration` of a row",
+	"route":    "only the route with this `name`",
+	"service":  "only the service with this `name`",
+	"consumer": "only the consumer or user with this `name`",
+	"status":   "only this `status`, such as 429 or 5xx",
+	"sort":     "`order`: failures (default) or requests",
+	"limit":    "maximum `number` of rows, up to 1000",
+}
+
+// statsCommand shows the statistics of all nodes.
+func (s *session) statsCommand() *cobra.Command {
+	stats := s.statsQuery("", "Show requests, errors and latency of the last 24 hours", decoded(s.printSeries), "since", "until", "step", "route", "service")
+	stats.Use, stats.GroupID = "stats", groupNode
+	stats.Long = `Show requests, status classes and latency over time, from all nodes: of all
+namespaces that you may read, or of one namespace, route or service. The counts of
+a service are its upstream attempts. -o json prints the response of the admin API.`
+	stats.Example = "  " + s.program.Name + " stats --since 6h --route shop\n  " + s.program.Name + " stats routes\n  " + s.program.Name + " stats failures --status 429"
+	stats.Args = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return noTopic(cmd, args[0])
+		}
+		return nil
+	}
+	ranking := func(kind string) func(json.RawMessage) error {
+		return decoded(func(r traffic.Ranking) error { return s.printRanking(kind, r) })
+	}
+	stats.AddCommand(
+		s.statsQuery("routes", "List the routes that fail most", ranking("ROUTE"), "since", "until", "sort", "limit"),
+		s.statsQuery("services", "List the services that fail most", ranking("SERVICE"), "since", "until", "sort", "limit"),
+		s.statsQuery("failures", "List failed requests", decoded(s.printFailures), "since", "until", "route", "service", "consumer", "status", "limit"),
+		s.statsQuery("upstreams", "List the upstreams that are unhealthy on any node", decoded(s.printUpstreams)),
+		s.statsQuery("certificates", "List the certificates that expire soon", decoded(s.printCertificates)),
+		s.statsQuery("quotas", "List the consumers that have used 80% of a quota", decoded(s.printQuotas), "limit"),
+		helpCommand(stats),
+	)
+	return stats
+}
+
+// statsQuery returns the command for a path below /stats, or with an empty name for the time series.
+func (s *session) statsQuery(name, short string, table func(json.RawMessage) error, params ...string) *cobra.Command {
+	path := strings.Fields("stats " + name)
+	cmd := &cobra.Command{
+		Use: name, Short: short, Example: "  " + s.program.Name + " " + strings.Join(path, " "),
+		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			query := url.Values{"namespace": {s.flags.namespace}}
+			cmd.Flags().Visit(func(f *pflag.Flag) {
+				if statsFlags[f.Name] != "" {
+					query.Set(f.Name, f.Value.String())
+				}
+			})
+			if s.forPrograms(cmd) {
+				return s.call(cmd, adminclient.Get(query, path...), s.last(s.printData))
+			}
+			if name == "" && !query.Has("step") {
+				query.Set("step", screenStep(query, time.Now()).String())
+			}
+			return s.call(cmd, adminclient.Get(query, path...), table)
+		},
+	}
+	for _, param := range params {
+		cmd.Flags().String(param, "", statsFlags[param])
+	}
+	return cmd
+}
+
+// screenStep returns the step with which the range of a query fits on a screen.
+func screenStep(query url.Values, now time.Time) time.Duration {
+	const rows = 24
+	ago := func(param string, otherwise time.Duration) time.Duration {
+		if d, err := time.ParseDuration(query.Get(param)); err == nil {
+			return min(d, traffic.Retention)
+		}
+		if t, err := time.Parse(time.RFC3339, query.Get(param)); err == nil {
+			return min(now.Sub(t), traffic.Retention)
+		}
+		return otherwise // the server reports an invalid value
+	}
+	return min(max((ago("since", time.Hour)-ago("until", 0))/rows, time.Second), time.Hour)
+}
+
+// warnMissing names the nodes whose data a result lacks.
+func (s *session) warnMissing(nodes []string) {
+	if len(nodes) > 0 {
+		fmt.Fprintf(s.stderr, "warning: no data from %s: unreachable, or of an older release\n", oneLine(strings.Join(nodes, ", ")))
+	}
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+)
+
+const summaryHeader = "REQUESTS\t2XX\t3XX\t4XX\t429\t5XX\tP50\tP95\tP99"
+
+func summaryCells(c traffic.Summary) []any {
+	cells := []any{c.Requests, c.Status.Successful, c.Status.Redirection, c.Status.ClientError, c.Throttled, c.Status.ServerError}
+	for _, d := range []time.Duration{c.P50, c.P95, c.P99} {
+		if d == 0 {
+			cells = append(cells, "-")
+		} else {
+			cells = append(cells, short(d))
+		}
+	}
+	return cells
+}
+
+// printRows prints a table, or the text none if it has no rows. more is the number of rows that were left out.
+func (s *session) printRows(header, none string, rows [][]any, more int, missing []string) error {
+	s.warnMissing(missing)
+	table := tabbed(func(w *tabwriter.Writer) {
+		if len(rows) == 0 {
+			header = none
+		}
+		fmt.Fprintln(w, header)
+		for _, row := range rows {
+			for i, value := range row {
+				fmt.Fprint(w, tab(i), oneLine(fmt.Sprint(value)))
+			}
+			fmt.Fprintln(w)
+		}
+		if more > 0 {
+			fmt.Fprintf(w, "… %d more\n", more)
+		}
+	})
+	_, err := s.stdout.Write(trimLines(table))
+	return err
+}
+
+func localTime(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Local().Format(time.DateTime)
+}
+
+func (s *session) printSeries(series traffic.Series) error {
+	var rows [][]any
+	for _, p := range series.Points {
+		rows = append(rows, append([]any{localTime(p.Time)}, summaryCells(p.Summary)...))
+	}
+	rows = append(rows, append([]any{"total"}, summaryCells(series.Total.Summary)...))
+	return s.printRows("TIME\t"+summaryHeader, "", rows, 0, series.Missing)
+}
+
+func (s *session) printRanking(kind string, ranking traffic.Ranking) error {
+	var rows [][]any
+	for _, r := range ranking.Rows {
+		rows = append(rows, append([]any{cmp.Or(r.Name, "(no route)"), r.Namespace}, summaryCells(r.Summary)...))
+	}
+	return s.printRows(kind+"\tNAMESPACE\t"+summaryHeader, "no requests", rows, 0, ranking.Missing)
+}
+
+func (s *session) printFailures(failures traffic.Failures) error {
+	var rows [][]any
+	for _, e := range slices.Backward(failures.Events) {
+		why := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
+		rows = append(rows, []any{
+			localTime(e.Time), e.Status, short(e.Took), shorten(e.Method + " " + e.Host + e.Path),
+			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, why,
+		})
+	}
+	return s.printRows("TIME\tSTATUS\tTOOK\tREQUEST\tNAMESPACE\tROUTE\tCONSUMER\tCLIENT\tREASON", "no failed requests", rows, failures.More, failures.Missing)
+}
+
+func (s *session) printUpstreams(list traffic.Upstreams) error {
+	var rows [][]any
+	for _, u := range list.Upstreams {
+		rows = append(rows, []any{u.Service, u.Namespace, u.URL, u.Address, fmt.Sprintf("%d/%d", u.Healthy, u.Total), localTime(u.Since), strings.Join(u.Nodes, ","), u.Error})
+	}
+	return s.printRows("SERVICE\tNAMESPACE\tURL\tADDRESS\tHEALTHY\tSINCE\tNODES\tERROR", "no unhealthy upstreams", rows, list.More, list.Missing)
+}
+
+func (s *session) printCertificates(list traffic.Certificates) error {
+	var rows [][]any
+	for _, c := range list.Certificates {
+		rows = append(rows, []any{c.Domain, c.Namespace, c.Source, localTime(c.NotAfter), shorten(strings.Join(c.Names, ","))})
+	}
+	return s.printRows("DOMAIN\tNAMESPACE\tSOURCE\tEXPIRES\tNAMES", "no expiring certificates", rows, list.More, list.Missing)
+}
+
+func (s *session) printQuotas(list traffic.Quotas) error {
+	if list.Incomplete {
+		fmt.Fprintln(s.stderr, "warning: not all consumers were checked: a namespace has too many combinations of consumers and limits")
+	}
+	var rows [][]any
+	for _, q := range list.Quotas {
+		rows = append(rows, []any{q.Consumer, q.Namespace, q.Plan, q.Used, q.Limit, q.Window, localTime(q.Reset), shorten(cmp.Or(q.Name, strings.Join(q.Of, ", ")))})
+	}
+	return s.printRows("CONSUMER\tNAMESPACE\tPLAN\tUSED\tLIMIT\tWINDOW\tRESET\tQUOTA", "no consumers near a quota", rows, list.More, nil)
+}

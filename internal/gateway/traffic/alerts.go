@@ -1,0 +1,143 @@
+package traffic
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+)
+
+// Node reports what needs attention on this node, in the selected namespaces.
+type Node interface {
+	// UnhealthyUpstreams yields the unhealthy upstreams and the failures of discovery, without Nodes.
+	UnhealthyUpstreams(selected func(namespace string) bool) iter.Seq[Upstream]
+	// ExpiringCertificates yields the certificates that have expired or expire soon.
+	ExpiringCertificates(selected func(namespace string) bool) iter.Seq[Certificate]
+	// NearQuota lists the quotas of consumers that are nearly used up. Their counts are those of all nodes.
+	NearQuota(ctx context.Context, selected func(namespace string) bool) (quotas []Quota, incomplete bool, err error)
+}
+
+// Upstream is an unhealthy upstream or, without an address, a failure of discovery.
+type Upstream struct {
+	Namespace string `json:"namespace"`
+	Service   string `json:"service"`
+	// URL has no query.
+	URL     string `json:"url,omitempty"`
+	Address string `json:"address,omitempty"`
+	// Nodes are the names of those that report it.
+	Nodes []string  `json:"nodes"`
+	Since time.Time `json:"since,omitzero"`
+	Error string    `json:"error"`
+	// Healthy and Total count the upstreams of the service, on the node with the fewest healthy ones.
+	Healthy int `json:"healthy"`
+	Total   int `json:"total"`
+}
+
+func compareUpstreams(a, b Upstream) int {
+	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Service, b.Service), cmp.Compare(a.URL, b.URL), cmp.Compare(a.Address, b.Address))
+}
+
+// Upstreams lists unhealthy upstreams.
+type Upstreams struct {
+	Upstreams []Upstream `json:"upstreams"`
+	// More is a lower bound of the number of others.
+	More    int      `json:"more"`
+	Missing []string `json:"missing"`
+}
+
+// Upstreams returns the upstreams that are unhealthy on any node.
+func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
+	p := r.poll()
+	var all, merged []Upstream
+	var omitted int
+	for _, n := range p.ask(ctx, topicUpstreams, q) {
+		name := r.Cluster.NameOf(n.id)
+		for _, up := range n.Upstreams {
+			up.Nodes = []string{name}
+			all = append(all, up)
+		}
+		omitted = max(omitted, n.More)
+	}
+	slices.SortFunc(all, func(a, b Upstream) int { return cmp.Or(compareUpstreams(a, b), slices.Compare(a.Nodes, b.Nodes)) })
+	for _, up := range all {
+		if len(merged) == 0 || compareUpstreams(merged[len(merged)-1], up) != 0 {
+			merged = append(merged, up)
+			continue
+		}
+		same := &merged[len(merged)-1]
+		same.Nodes = slices.Compact(append(same.Nodes, up.Nodes...))
+		if same.Since.IsZero() || !up.Since.IsZero() && up.Since.Before(same.Since) {
+			same.Since = up.Since
+		}
+		if up.Healthy < same.Healthy {
+			same.Healthy, same.Total = up.Healthy, up.Total
+		}
+	}
+	merged, more := truncate(merged, MaxRows)
+	return Upstreams{merged, max(more, omitted), p.missing}
+}
+
+// Certificate is a certificate of a domain.
+type Certificate struct {
+	Namespace string   `json:"namespace"`
+	Domain    string   `json:"domain"`
+	Names     []string `json:"names"`
+	// Source is own or issued.
+	Source   string    `json:"source"`
+	NotAfter time.Time `json:"notAfter"`
+}
+
+func compareCertificates(a, b Certificate) int {
+	return cmp.Or(a.NotAfter.Compare(b.NotAfter), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Domain, b.Domain), slices.Compare(a.Names, b.Names))
+}
+
+// Certificates lists expiring certificates, the earliest first.
+type Certificates struct {
+	Certificates []Certificate `json:"certificates"`
+	// More is a lower bound of the number of others.
+	More    int      `json:"more"`
+	Missing []string `json:"missing"`
+}
+
+// Certificates returns the expiring certificates of all nodes.
+func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
+	p := r.poll()
+	var all []Certificate
+	var omitted int
+	for _, n := range p.ask(ctx, topicCertificates, q) {
+		all, omitted = append(all, n.Certificates...), max(omitted, n.More)
+	}
+	slices.SortFunc(all, compareCertificates)
+	all, more := truncate(slices.CompactFunc(all, func(a, b Certificate) bool { return compareCertificates(a, b) == 0 }), MaxRows)
+	return Certificates{all, max(more, omitted), p.missing}
+}
+
+// Quota is a limit that a consumer has nearly used up.
+type Quota struct {
+	Namespace string `json:"namespace"`
+	Consumer  string `json:"consumer"`
+	Plan      string `json:"plan,omitempty"`
+	ratelimit.Quota
+}
+
+// Quotas lists quotas, the fullest first.
+type Quotas struct {
+	Quotas []Quota `json:"quotas"`
+	More   int     `json:"more"`
+	// Incomplete reports that there were too many pairs of a limit and a consumer to check all.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Missing is always empty, because nodes share their counts.
+	Missing []string `json:"missing"`
+}
+
+// Quotas returns the consumers that are near a quota.
+func (r *Reporter) Quotas(ctx context.Context, q Query) (Quotas, error) {
+	all, incomplete, err := r.Node.NearQuota(ctx, q.Sees)
+	share := func(q *Quota) float64 { return float64(q.Used) / float64(max(q.Limit, 1)) }
+	slices.SortStableFunc(all, func(a, b Quota) int { return cmp.Compare(share(&b), share(&a)) })
+	all, more := truncate(all, q.Limit)
+	return Quotas{all, more, incomplete, []string{}}, err
+}

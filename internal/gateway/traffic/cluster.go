@@ -1,0 +1,307 @@
+package traffic
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/gob"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+)
+
+// askTimeout is how long another node may take to respond.
+const askTimeout = 3 * time.Second
+
+// Cluster connects the nodes.
+type Cluster interface {
+	// Self is the ID of this node.
+	Self() string
+	// Others are the IDs of the other nodes.
+	Others() []string
+	// NameOf returns the name of a node.
+	NameOf(id string) string
+	// Ask has another node call [Reporter.Respond].
+	Ask(ctx context.Context, id string, request []byte) ([]byte, error)
+}
+
+// Reporter runs queries on all nodes and merges their results.
+type Reporter struct {
+	Recorder *Recorder
+	Cluster  Cluster
+	Node     Node
+}
+
+// topic is the subject of a request to a node.
+type topic string
+
+const (
+	topicTimeline     topic = "timeline"
+	topicRanking      topic = "ranking"
+	topicFailures     topic = "failures"
+	topicUpstreams    topic = "upstreams"
+	topicCertificates topic = "certificates"
+)
+
+type nodeRequest struct {
+	Topic topic
+	Query Query
+}
+
+// nodeResponse has the field of its topic. It is sent as a gob, whose size does not depend on what JSON would escape.
+type nodeResponse struct {
+	Timeline     timeline
+	Ranking      ranking
+	Failures     []tail.Event
+	Upstreams    []Upstream
+	Certificates []Certificate
+	More         int // the number of items that were left out
+
+	id string // of the node
+}
+
+// Respond serves the request of another node.
+func (r *Reporter) Respond(request []byte) ([]byte, error) {
+	var req nodeRequest
+	if err := json.Unmarshal(request, &req); err != nil {
+		return nil, fmt.Errorf("statistics query: %w", err)
+	}
+	res := r.local(req.Topic, &req.Query)
+	if res == nil {
+		return nil, fmt.Errorf("statistics query: unknown topic %q", req.Topic)
+	}
+	var out bytes.Buffer
+	err := gob.NewEncoder(&out).Encode(res)
+	return out.Bytes(), err
+}
+
+// local returns the response of this node, or nil for an unknown topic.
+func (r *Reporter) local(t topic, q *Query) *nodeResponse {
+	res := new(nodeResponse)
+	switch t {
+	case topicTimeline:
+		res.Timeline = r.Recorder.timeline(q, time.Now())
+	case topicRanking:
+		res.Ranking = r.Recorder.ranking(q, time.Now())
+	case topicFailures:
+		res.Failures = r.Recorder.failures.list(q.selects)
+		slices.Reverse(res.Failures)
+		res.Failures, res.More = truncate(res.Failures, q.Limit)
+	case topicUpstreams:
+		res.Upstreams, res.More = truncate(slices.SortedFunc(r.Node.UnhealthyUpstreams(q.Sees), compareUpstreams), MaxRows)
+	case topicCertificates:
+		res.Certificates, res.More = truncate(slices.SortedFunc(r.Node.ExpiringCertificates(q.Sees), compareCertificates), MaxRows)
+	default:
+		return nil
+	}
+	return res
+}
+
+// truncate returns the first items of a list, never nil, and the number of the others.
+func truncate[T any](list []T, limit int) (first []T, more int) {
+	if list == nil {
+		list = []T{}
+	}
+	n := max(min(len(list), limit), 0)
+	return list[:n], len(list) - n
+}
+
+// poll is one query, which may take several rounds. A node that has failed is not asked again.
+type poll struct {
+	*Reporter
+	others  []string
+	missing []string // names
+}
+
+func (r *Reporter) poll() *poll {
+	return &poll{Reporter: r, others: r.Cluster.Others(), missing: []string{}}
+}
+
+// ask returns the responses of the nodes, this one's first.
+func (p *poll) ask(ctx context.Context, t topic, q Query) []*nodeResponse {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	responses := make([]*nodeResponse, len(p.others))
+	var wg sync.WaitGroup
+	for i, id := range p.others {
+		wg.Go(func() { responses[i] = p.remote(ctx, id, nodeRequest{t, q}) })
+	}
+	all := []*nodeResponse{p.local(t, &q)}
+	all[0].id = p.Cluster.Self()
+	wg.Wait()
+	var responding []string
+	for i, id := range p.others {
+		if responses[i] == nil {
+			p.missing = append(p.missing, p.Cluster.NameOf(id))
+		} else {
+			all, responding = append(all, responses[i]), append(responding, id)
+		}
+	}
+	p.others = responding
+	slices.Sort(p.missing)
+	return all
+}
+
+// remote returns the response of another node, or nil.
+func (p *poll) remote(ctx context.Context, id string, req nodeRequest) *nodeResponse {
+	data, err := json.Marshal(req)
+	if err == nil {
+		data, err = p.Cluster.Ask(ctx, id, data)
+	}
+	res := &nodeResponse{id: id}
+	if err != nil || gob.NewDecoder(bytes.NewReader(data)).Decode(res) != nil {
+		return nil
+	}
+	return res
+}
+
+// Range is the time that a result covers, and the nodes that it lacks.
+type Range struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+	// Missing names the nodes that did not respond.
+	Missing []string `json:"missing"`
+}
+
+// Series is a time series.
+type Series struct {
+	Range
+	Step   time.Duration `json:"step"`
+	Points []Point       `json:"points"`
+	Total  Total         `json:"total"`
+	// Bounds are those of the histogram.
+	Bounds []time.Duration `json:"bounds"`
+}
+
+// Point is one step of a series.
+type Point struct {
+	// Time is its start.
+	Time time.Time `json:"time"`
+	Summary
+}
+
+// Total is the sum of all points.
+type Total struct {
+	Summary
+	Histogram []uint64 `json:"histogram"`
+}
+
+func unix(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
+
+// Series returns the requests of a route, the attempts of a service, or else the requests of the namespaces.
+func (r *Reporter) Series(ctx context.Context, q Query) Series {
+	p := r.poll()
+	nodes := p.ask(ctx, topicTimeline, q)
+	byStep := func(a, b *nodeResponse) int { return cmp.Compare(a.Timeline.Step, b.Timeline.Step) }
+	for step := int64(0); ; nodes = p.ask(ctx, topicTimeline, q) {
+		coarsest := slices.MaxFunc(nodes, byStep).Timeline.Step
+		if coarsest == slices.MinFunc(nodes, byStep).Timeline.Step || coarsest <= step {
+			break
+		}
+		step, q.Step = coarsest, time.Duration(coarsest)*time.Second
+	}
+	t := nodes[0].Timeline
+	out := Series{
+		Range: Range{unix(t.Start), unix(t.Start + t.Step*int64(len(t.Points))), p.missing},
+		Step:  time.Duration(t.Step) * time.Second, Points: make([]Point, len(t.Points)), Bounds: Bounds[:],
+	}
+	var total Counts
+	for i := range t.Points {
+		var c Counts
+		for _, n := range nodes {
+			if i < len(n.Timeline.Points) {
+				c.add(&n.Timeline.Points[i])
+			}
+		}
+		total.add(&c)
+		out.Points[i] = Point{unix(t.Start + t.Step*int64(i)), c.summary()}
+	}
+	out.Total = Total{total.summary(), total.Histogram()}
+	return out
+}
+
+// Ranking lists routes or services.
+type Ranking struct {
+	Range
+	Rows []Row `json:"rows"`
+}
+
+// Row has the counts of a route or a service.
+type Row struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	Summary
+}
+
+// Ranking returns the routes or services with the most failures or requests. It considers those that are among the
+// first MaxRows of any node.
+func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
+	p := r.poll()
+	nodes := p.ask(ctx, topicRanking, q)
+	rows := mergeRows(nodes, &q)
+	if len(nodes) > 1 && slices.ContainsFunc(nodes, func(n *nodeResponse) bool { return n.Ranking.Truncated }) {
+		for _, row := range rows { // a node may have left out its part of a row
+			q.Only = append(q.Only, row.Key)
+		}
+		nodes = p.ask(ctx, topicRanking, q)
+		rows = mergeRows(nodes, &q)
+	}
+	from, to := q.seconds()
+	for _, n := range nodes {
+		from, to = min(from, n.Ranking.From), max(to, n.Ranking.To)
+	}
+	out := Ranking{Range{unix(from), unix(to), p.missing}, make([]Row, len(rows))}
+	for i, row := range rows {
+		out.Rows[i] = Row{row.Key.Namespace, row.Key.Name, row.Counts.summary()}
+	}
+	return out
+}
+
+func mergeRows(nodes []*nodeResponse, q *Query) (rows []*rankedRow) {
+	byKey := map[Key]*rankedRow{}
+	for _, n := range nodes {
+		for i := range n.Ranking.Rows {
+			if row := &n.Ranking.Rows[i]; byKey[row.Key] == nil {
+				byKey[row.Key], rows = row, append(rows, row)
+			} else {
+				byKey[row.Key].Counts.add(&row.Counts)
+			}
+		}
+	}
+	slices.SortFunc(rows, func(a, b *rankedRow) int {
+		x, y := q.score(&a.Counts), q.score(&b.Counts)
+		return compareRanks(&x, &y, &a.Key, &b.Key)
+	})
+	rows, _ = truncate(rows, q.Limit)
+	return rows
+}
+
+// Failures lists failed requests, newest first.
+type Failures struct {
+	Range
+	Events []tail.Event `json:"events"`
+	// More is the number of further matches.
+	More int `json:"more"`
+}
+
+// Failures returns the failed requests that the nodes have kept. Without q.To there is no upper bound, so that a
+// node whose clock is ahead shows its newest.
+func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
+	p := r.poll()
+	var events []tail.Event
+	var omitted int
+	for _, n := range p.ask(ctx, topicFailures, q) {
+		for _, e := range n.Failures {
+			e.Node = n.id
+			events = append(events, e)
+		}
+		omitted += n.More
+	}
+	slices.SortStableFunc(events, func(a, b tail.Event) int { return byEnd(b, a) })
+	events, more := truncate(events, q.Limit)
+	return Failures{Range{q.From.UTC(), cmp.Or(q.To, time.Now()).UTC(), p.missing}, events, omitted + more}
+}

@@ -1,0 +1,187 @@
+package traffic
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+)
+
+const (
+	// MaxFailures is the number of failed requests that a node keeps.
+	MaxFailures = 1000
+	// floodSize is the size above which a group loses its entries before all others.
+	floodSize = 50
+)
+
+// failureLog keeps the last failed requests. When it is full, an entry is evicted from the class that has more than
+// half of them: 4xx, or all others. Within the class, it is the oldest of the largest flood, or else the oldest.
+type failureLog struct {
+	mu      sync.Mutex
+	classes [2]class
+	groups  map[groupKey]*group
+	spare   *entry
+	added   uint64
+}
+
+// class is a list of entries in the order of their arrival.
+type class struct {
+	oldest, newest *entry
+	size           int
+	floods         []*group
+}
+
+// groupKey is equal for failures that repeat each other.
+type groupKey struct {
+	namespace, route, who string
+	status                int
+}
+
+// group is a queue of the entries with one key.
+type group struct {
+	key            groupKey
+	oldest, newest *entry
+	size           int
+}
+
+type entry struct {
+	event        tail.Event
+	group        *group
+	older, newer *entry // in its class
+	next         *entry // in its group
+}
+
+// detach bounds the strings that come from a client or a script, and copies them into one allocation. Otherwise
+// a short path could keep a long request line in memory.
+func detach(e *tail.Event) {
+	fields := [...]struct {
+		value *string
+		limit int
+	}{
+		{&e.Method, 32}, {&e.Host, 128}, {&e.Path, 256}, {&e.Reason, 512}, {&e.Client, 64},
+		{&e.Consumer, 256}, {&e.User, 128}, {&e.Upstream, 128}, {&e.FailedUpstream, 256},
+	}
+	size := 0
+	for _, f := range &fields {
+		if len(*f.value) > f.limit {
+			*f.value = strings.ToValidUTF8((*f.value)[:f.limit-len("…")], "") + "…"
+		}
+		size += len(*f.value)
+	}
+	var all strings.Builder
+	all.Grow(size)
+	for _, f := range &fields {
+		if start := all.Len(); *f.value != "" {
+			all.WriteString(*f.value)
+			*f.value = all.String()[start:]
+		}
+	}
+	e.Steps = nil
+}
+
+func (l *failureLog) add(event *tail.Event) {
+	own := *event
+	detach(&own)
+	key := groupKey{own.Namespace, own.Route, cmp.Or(own.Consumer, own.User), own.Status}
+	c := &l.classes[0]
+	if key.status/100 == 4 {
+		c = &l.classes[1]
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	g := l.groups[key]
+	if g == nil {
+		if l.groups == nil {
+			l.groups = map[groupKey]*group{}
+		}
+		g = &group{key: key}
+		l.groups[key] = g
+	}
+	e := l.spare
+	if l.spare = nil; e == nil {
+		e = new(entry)
+	}
+	e.event, e.group = own, g
+	c.push(e)
+	l.added++
+	if l.classes[0].size+l.classes[1].size <= MaxFailures {
+		return
+	}
+	if c = &l.classes[0]; c.size <= MaxFailures/2 {
+		c = &l.classes[1]
+	}
+	if l.spare = c.evict(); l.spare.group.size == 0 {
+		delete(l.groups, l.spare.group.key)
+	}
+}
+
+func (c *class) push(e *entry) {
+	e.older, e.newer, e.next = c.newest, nil, nil
+	if c.size++; c.size == 1 {
+		c.oldest = e
+	} else {
+		c.newest.newer = e
+	}
+	g := e.group
+	if g.size++; g.size == 1 {
+		g.oldest = e
+	} else {
+		g.newest.next = e
+	}
+	c.newest, g.newest = e, e
+	if g.size == floodSize+1 {
+		c.floods = append(c.floods, g)
+	}
+}
+
+// evict removes an entry of a class that has several.
+func (c *class) evict() *entry {
+	g := c.oldest.group
+	for _, flood := range c.floods {
+		if flood.size > g.size {
+			g = flood
+		}
+	}
+	e := g.oldest
+	if g.oldest, g.size = e.next, g.size-1; g.size == floodSize {
+		c.floods = slices.DeleteFunc(c.floods, func(flood *group) bool { return flood == g })
+	}
+	if c.size--; e.older == nil {
+		c.oldest = e.newer
+	} else {
+		e.older.newer = e.newer
+	}
+	if e.newer == nil {
+		c.newest = e.older
+	} else {
+		e.newer.older = e.older
+	}
+	return e
+}
+
+// list returns the selected events, oldest first.
+func (l *failureLog) list(selected func(*tail.Event) bool) (events []tail.Event) {
+	l.mu.Lock()
+	for i := range l.classes {
+		for e := l.classes[i].oldest; e != nil; e = e.newer {
+			if selected(&e.event) {
+				events = append(events, e.event)
+			}
+		}
+	}
+	l.mu.Unlock()
+	slices.SortStableFunc(events, byEnd)
+	return events
+}
+
+func byEnd(a, b tail.Event) int { return a.End().Compare(b.End()) }
+
+// version increases with each entry.
+func (l *failureLog) version() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.added
+}

@@ -1,0 +1,217 @@
+package traffic
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/gob"
+	"errors"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+)
+
+// A file has the line magic, a gob stream, and the CRC-32 of both. The stream has a fileHeader, and then the frames of
+// each history one by one, so that no copy of all of them is needed.
+const magic = "dgate statistics 1\n"
+
+// maxFileSize is far more than a recorder writes.
+const maxFileSize = 128 << 20
+
+type fileHeader struct {
+	Sampled  int64
+	Failures []tail.Event
+	Series   [2][]series
+	Frames   [2]int
+}
+
+var errDamaged = errors.New("the file is damaged, or has the format of another release")
+
+// encode writes the file format.
+func (r *Recorder) encode(to io.Writer) error {
+	header := fileHeader{Failures: r.failures.list(func(*tail.Event) bool { return true })}
+	var frames []frame
+	r.mu.Lock()
+	header.Sampled = r.sampled
+	for i, h := range [...]*history{r.totals, r.details} {
+		header.Series[i], header.Frames[i] = slices.Clone(h.series), len(h.frames)
+		frames = append(frames, h.frames...)
+	}
+	r.mu.Unlock()
+
+	sum := crc32.NewIEEE()
+	w := bufio.NewWriter(io.MultiWriter(to, sum))
+	_, _ = w.WriteString(magic) // Flush returns the first error
+	enc := gob.NewEncoder(w)
+	err := enc.Encode(&header)
+	for i := 0; i < len(frames) && err == nil; i++ {
+		err = enc.Encode(&frames[i])
+	}
+	if err == nil {
+		err = w.Flush()
+	}
+	if err == nil {
+		_, err = to.Write(sum.Sum(nil))
+	}
+	return err
+}
+
+// decode replaces the histories with those of a file, and adds its failures. After an error nothing has changed.
+func (r *Recorder) decode(file io.ReaderAt, size int64) error {
+	if err := verify(file, size); err != nil {
+		return err
+	}
+	dec := gob.NewDecoder(io.NewSectionReader(file, int64(len(magic)), size-int64(len(magic))-crc32.Size))
+	var header fileHeader
+	if dec.Decode(&header) != nil {
+		return errDamaged
+	}
+	histories := [...]*history{newHistory(totalsBudget), newHistory(detailsBudget)}
+	for i, h := range histories {
+		h.series = header.Series[i]
+		for id, s := range h.series {
+			if s.Last == 0 {
+				h.free = append(h.free, uint32(id))
+			} else {
+				h.ids[s.Key] = uint32(id)
+			}
+		}
+		for n := range header.Frames[i] {
+			var f frame
+			if dec.Decode(&f) != nil || !h.canAppend(f) {
+				return errDamaged
+			}
+			h.replace(n, n, f)
+		}
+	}
+	for i := range header.Failures {
+		r.failures.add(&header.Failures[i])
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.totals, r.details, r.sampled = histories[0], histories[1], header.Sampled
+	return nil
+}
+
+// verify checks the first line and the checksum of a file.
+func verify(file io.ReaderAt, size int64) error {
+	if size < int64(len(magic))+crc32.Size || size > maxFileSize {
+		return errDamaged
+	}
+	head, stored, sum := make([]byte, len(magic)), make([]byte, crc32.Size), crc32.NewIEEE()
+	_, headErr := file.ReadAt(head, 0)
+	_, bodyErr := io.Copy(sum, io.NewSectionReader(file, 0, size-crc32.Size))
+	_, sumErr := file.ReadAt(stored, size-crc32.Size)
+	if err := errors.Join(headErr, bodyErr, sumErr); err != nil {
+		return err
+	}
+	if string(head) != magic || !bytes.Equal(stored, sum.Sum(nil)) {
+		return errDamaged
+	}
+	return nil
+}
+
+// canAppend reports whether a frame is valid as the next one.
+func (h *history) canAppend(f frame) bool {
+	if !slices.Contains(widths[:], f.Width) || f.Start%f.Width != 0 || f.end() < f.Start ||
+		len(h.frames) > 0 && f.Start < h.frames[len(h.frames)-1].end() {
+		return false
+	}
+	r := reader{rest: f.Data}
+	for r.next() {
+		if int(r.id) >= len(h.series) {
+			return false
+		}
+	}
+	return !r.damaged
+}
+
+// keeper saves a recorder to a file.
+type keeper struct {
+	recorder *Recorder
+	path     string // empty: there is no file
+	logger   func() *zap.Logger
+
+	saved   uint64 // the version in the file
+	due     time.Time
+	failing bool
+}
+
+func (k *keeper) version() uint64 {
+	k.recorder.mu.Lock()
+	defer k.recorder.mu.Unlock()
+	return k.recorder.version + k.recorder.failures.version()
+}
+
+func (k *keeper) load() {
+	if k.path == "" {
+		return
+	}
+	if err := k.read(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		k.logger().Warn("failed to load request statistics; starting without them", zap.String("file", k.path), zap.Error(err))
+	}
+}
+
+func (k *keeper) read() error {
+	f, err := os.Open(k.path)
+	if err != nil {
+		return err
+	}
+	defer f.Close() //nolint:errcheck // it is only read
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return k.recorder.decode(f, info.Size())
+}
+
+func (k *keeper) saveIfDue() {
+	if !time.Now().Before(k.due) {
+		k.save()
+	}
+}
+
+// save writes the file if there is something new. Of a series of errors, it logs the first.
+func (k *keeper) save() {
+	version := k.version()
+	if k.path == "" || version == k.saved {
+		return
+	}
+	size, err := k.write()
+	pause := min(time.Duration(size/writeRate)*time.Second, maxSavePause)
+	switch {
+	case err == nil:
+		k.saved = version
+	case !k.failing:
+		k.logger().Warn("failed to save request statistics; a restart would lose the newest", zap.Error(err))
+		fallthrough
+	default:
+		pause = max(pause, time.Minute)
+	}
+	k.due, k.failing = time.Now().Add(pause), err != nil
+}
+
+// write replaces the file atomically. After an error it leaves nothing behind, because the disk may be full.
+func (k *keeper) write() (size int64, err error) {
+	temp := k.path + ".new"
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) //nolint:gosec // it is in the data directory
+	if err != nil {
+		return 0, err
+	}
+	if err = k.recorder.encode(f); err == nil {
+		size, err = f.Seek(0, io.SeekCurrent)
+	}
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(temp, k.path)
+	}
+	if err != nil {
+		_ = os.Remove(temp) // the next attempt replaces it
+	}
+	return size, err
+}

@@ -1,0 +1,152 @@
+package traffic
+
+import (
+	"slices"
+	"sort"
+)
+
+// Times and durations in frames are seconds.
+const (
+	tick   = 10
+	minute = 60
+	hour   = 60 * minute
+	day    = 24 * hour
+)
+
+// widths are the widths of frames. Each is a multiple of the one before.
+var widths = [...]int64{tick, minute, 5 * minute, 15 * minute, hour, 3 * hour, 12 * hour} //nolint:gochecknoglobals // it never changes
+
+// coarsening merges the frames that are older than an age into frames of a width.
+type coarsening struct{ width, age int64 }
+
+// coarsenings are the losses of resolution, the least harmful first. The first one always applies, the others as far
+// as the budget requires.
+var coarsenings = [...]coarsening{ //nolint:gochecknoglobals // it never changes
+	{minute, hour},
+	{5 * minute, 6 * hour}, {minute, 15 * minute}, {5 * minute, hour}, {15 * minute, 6 * hour}, {minute, 0},
+	{hour, 6 * hour}, {15 * minute, hour}, {5 * minute, 15 * minute}, {hour, hour}, {3 * hour, 6 * hour},
+	{5 * minute, 0}, {3 * hour, hour}, {15 * minute, 0}, {12 * hour, hour}, {hour, 0}, {3 * hour, 0},
+}
+
+// maxSeries bounds the series of a history. Further ones are counted together, under overflowName.
+const (
+	maxSeries    = 40_000
+	overflowName = "(other)"
+)
+
+// series is an entry in the table of a history. A free entry is zero.
+type series struct {
+	Key  Key
+	Last int64 // the latest time at which it has counts
+}
+
+// history has the frames of a set of series.
+type history struct {
+	budget int // for frames, in bytes
+
+	series []series // by ID
+	ids    map[Key]uint32
+	free   []uint32
+	frames []frame // sorted, and without overlaps
+	size   int     // of frames
+	out    writer
+}
+
+func newHistory(budget int) *history { return &history{budget: budget, ids: map[Key]uint32{}} }
+
+// id returns the ID of a series that has counts at a time.
+func (h *history) id(key Key, at int64) uint32 {
+	id, ok := h.ids[key]
+	if !ok && len(h.ids) >= maxSeries {
+		key = Key{Kind: key.Kind, Name: overflowName}
+		id, ok = h.ids[key]
+	}
+	if !ok {
+		if n := len(h.free); n > 0 {
+			id, h.free = h.free[n-1], h.free[:n-1]
+		} else {
+			id, h.series = uint32(len(h.series)), append(h.series, series{})
+		}
+		h.ids[key], h.series[id].Key = id, key
+	}
+	h.series[id].Last = max(h.series[id].Last, at, 1)
+	return id
+}
+
+// span returns the indexes of the frames that overlap an interval.
+func (h *history) span(from, to int64) (first, end int) {
+	first = sort.Search(len(h.frames), func(i int) bool { return h.frames[i].end() > from })
+	end = sort.Search(len(h.frames), func(i int) bool { return h.frames[i].Start >= to })
+	return first, max(first, end)
+}
+
+func (h *history) replace(first, end int, with ...frame) {
+	for _, f := range h.frames[first:end] {
+		h.size -= f.size()
+	}
+	for _, f := range with {
+		h.size += f.size()
+	}
+	h.frames = slices.Replace(h.frames, first, end, with...)
+}
+
+// commit adds the records that were written to h.out at a time.
+func (h *history) commit(at int64) {
+	f := frame{floor(at, tick), tick, h.out.finish()}
+	if len(f.Data) == 0 {
+		return
+	}
+	first, end := h.span(f.Start, f.end())
+	if first < end {
+		old := h.frames[first]
+		f = frame{old.Start, old.Width, h.out.merge([]frame{old, f})}
+	}
+	h.replace(first, end, f)
+}
+
+// compact coarsens frames until they fit the budget. If that is not enough, it drops those farthest from now.
+func (h *history) compact(now int64) {
+	for i, c := range coarsenings {
+		for at := 0; at < len(h.frames) && (i == 0 || h.size > h.budget); at++ {
+			merged := frame{Start: floor(h.frames[at].Start, c.width), Width: c.width}
+			if h.frames[at].Width < c.width && distance(merged, now) >= c.age {
+				_, end := h.span(merged.Start, merged.end())
+				merged.Data = h.out.merge(h.frames[at:end])
+				h.replace(at, end, merged)
+			}
+		}
+	}
+	for h.size > h.budget {
+		if last := len(h.frames) - 1; distance(h.frames[last], now) > distance(h.frames[0], now) {
+			h.replace(last, last+1)
+		} else {
+			h.replace(0, 1)
+		}
+	}
+}
+
+// distance is the time between a frame and now, or negative if it contains now. A frame is in the future after the
+// clock was set back.
+func distance(f frame, now int64) int64 { return max(now-f.end(), f.Start-now-1) }
+
+// expire drops the frames that are more than a day from now, and the series that only they had.
+func (h *history) expire(now int64) {
+	first, end := h.span(now-day, now+day)
+	if first == 0 && end == len(h.frames) {
+		return
+	}
+	h.replace(end, len(h.frames))
+	h.replace(0, first)
+	for id := range h.series {
+		s := &h.series[id]
+		s.Last = min(s.Last, now+day+widths[len(widths)-1])
+		if s.Last != 0 && (len(h.frames) == 0 || s.Last < h.frames[0].Start) {
+			delete(h.ids, s.Key)
+			*s, h.free = series{}, append(h.free, uint32(id))
+		}
+	}
+}
+
+func floor(t, step int64) int64 { return t - (t%step+step)%step }
+
+func ceil(t, step int64) int64 { return floor(t+step-1, step) }

@@ -1,0 +1,194 @@
+package traffic
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+)
+
+const (
+	// Retention is how far back statistics reach.
+	Retention = day * time.Second
+	// MaxStep is the largest step of a time series.
+	MaxStep = 12 * time.Hour
+	// MaxRows bounds the length of lists.
+	MaxRows = 1000
+	// maxPoints is the number of steps in a range, if the data allows it.
+	maxPoints = 360
+)
+
+// Query selects statistics or failed requests. Empty fields select everything.
+type Query struct {
+	// Namespaces are those that the caller has asked for and may see.
+	Namespaces []string
+	// From and To are the range, without To.
+	From, To time.Time
+	// Route and Service are names. A time series has at most one of them.
+	Route, Service string
+	// Step is the least step of a time series.
+	Step time.Duration
+	// Limit is the maximum length of a list.
+	Limit int
+
+	// Kind is what to rank, and ByRequests ranks by requests instead of failures.
+	Kind       Kind
+	ByRequests bool
+	// Only restricts a ranking to these series.
+	Only []Key
+
+	// MinStatus and MaxStatus are an inclusive range for failed requests, and Consumer is a consumer or a user.
+	MinStatus, MaxStatus int
+	Consumer             string
+}
+
+// Sees reports whether the query selects a namespace.
+func (q *Query) Sees(namespace string) bool {
+	return len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, namespace)
+}
+
+// seconds returns the range, which includes the second in which it ends.
+func (q *Query) seconds() (from, to int64) {
+	return q.From.Unix(), q.To.Add(time.Second - 1).Unix()
+}
+
+// scan calls count with each record of the selected series in frames. It must call addTo, or nothing.
+func (h *history) scan(frames []frame, selected func(Key) bool, count func(*frame, *reader)) {
+	wanted, last := make([]bool, len(h.series)), -1
+	for id, s := range h.series {
+		if s.Last != 0 && selected(s.Key) {
+			wanted[id], last = true, id
+		}
+	}
+	for i := range frames {
+		for r := (&reader{rest: frames[i].Data}); r.next() && int(r.id) <= last; {
+			if wanted[r.id] {
+				count(&frames[i], r)
+			}
+		}
+	}
+}
+
+// timeline is a time series of one node.
+type timeline struct {
+	Start, Step int64
+	Points      []Counts
+}
+
+// timeline has the step of the widest frame in the range, if that is more than the query's.
+func (r *Recorder) timeline(q *Query, now time.Time) timeline {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sample(now.Unix())
+	h, kind, name := r.totals, Namespace, ""
+	if q.Route != "" {
+		h, kind, name = r.details, Route, q.Route
+	} else if q.Service != "" {
+		h, kind, name = r.details, Service, q.Service
+	}
+	from, to := q.seconds()
+	least := max(int64((q.Step+time.Second-1)/time.Second), (to-from-1)/maxPoints)
+	first, end := h.span(from, to)
+	for _, f := range h.frames[first:end] {
+		least = max(least, f.Width)
+	}
+	i, _ := slices.BinarySearch(widths[:len(widths)-1], least)
+	step := widths[i]
+	from, to = floor(from, step), ceil(to, step)
+	t := timeline{from, step, make([]Counts, max(to-from, 0)/step)}
+	first, end = h.span(from, to)
+	h.scan(h.frames[first:end], func(k Key) bool { return k.Kind == kind && (name == "" || k.Name == name) && q.Sees(k.Namespace) },
+		func(f *frame, record *reader) { record.addTo(&t.Points[(f.Start-from)/step]) })
+	return t
+}
+
+// ranking has the first series of one node.
+type ranking struct {
+	From, To  int64 // the range, extended to whole frames
+	Rows      []rankedRow
+	Truncated bool
+}
+
+type rankedRow struct {
+	Key    Key
+	Counts Counts
+}
+
+// score is what series are ranked by, in this order.
+type score [3]uint64
+
+func (q *Query) score(c *Counts) score {
+	if q.ByRequests {
+		return score{c.requests(), c[status5xx], c.clientErrors()}
+	}
+	return score{c[status5xx], c.clientErrors(), c.requests()}
+}
+
+func compareRanks(a, b *score, x, y *Key) int {
+	if order := slices.Compare(b[:], a[:]); order != 0 {
+		return order
+	}
+	return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name))
+}
+
+// ranking returns up to MaxRows series. It reads the frames twice, which spares a histogram for each of the others.
+func (r *Recorder) ranking(q *Query, now time.Time) ranking {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sample(now.Unix())
+	h := r.details
+	var out ranking
+	out.From, out.To = q.seconds()
+	first, end := h.span(out.From, out.To)
+	frames := h.frames[first:end]
+	if len(frames) > 0 {
+		out.From, out.To = min(out.From, frames[0].Start), max(out.To, frames[len(frames)-1].end())
+	}
+	keys := q.Only
+	if keys == nil {
+		keys = h.ranked(frames, q)
+	}
+	out.Rows, out.Truncated = make([]rankedRow, min(len(keys), MaxRows)), len(keys) > MaxRows
+	rows := make([]*Counts, len(h.series))
+	for i := range out.Rows {
+		out.Rows[i].Key = keys[i]
+		if id, ok := h.ids[keys[i]]; ok {
+			rows[id] = &out.Rows[i].Counts
+		}
+	}
+	h.scan(frames, func(k Key) bool { return rows[h.ids[k]] != nil }, func(_ *frame, record *reader) { record.addTo(rows[record.id]) })
+	return out
+}
+
+// ranked returns the series that have requests in frames, best first, and at most one more than MaxRows.
+func (h *history) ranked(frames []frame, q *Query) []Key {
+	scores := make([]score, len(h.series))
+	h.scan(frames, func(k Key) bool { return k.Kind == q.Kind && q.Sees(k.Namespace) }, func(_ *frame, record *reader) {
+		var c Counts
+		record.addTo(&c)
+		for i, n := range q.score(&c) {
+			scores[record.id][i] += n
+		}
+	})
+	var ids []int
+	for id := range scores {
+		if scores[id] != (score{}) {
+			ids = append(ids, id)
+		}
+	}
+	slices.SortFunc(ids, func(a, b int) int { return compareRanks(&scores[a], &scores[b], &h.series[a].Key, &h.series[b].Key) })
+	keys := make([]Key, min(len(ids), MaxRows+1))
+	for i := range keys {
+		keys[i] = h.series[ids[i]].Key
+	}
+	return keys
+}
+
+// selects reports whether a failed request matches the query. Like the counts, it goes by the end of the request.
+func (q *Query) selects(e *tail.Event) bool {
+	return !e.End().Before(q.From) && (q.To.IsZero() || e.End().Before(q.To)) && q.Sees(e.Namespace) &&
+		(q.Route == "" || q.Route == e.Route) && (q.Service == "" || q.Service == e.Service) &&
+		(q.Consumer == "" || q.Consumer == e.Consumer || q.Consumer == e.User) &&
+		e.Status >= q.MinStatus && (q.MaxStatus == 0 || e.Status <= q.MaxStatus)
+}

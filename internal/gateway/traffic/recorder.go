@@ -1,0 +1,172 @@
+package traffic
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+)
+
+// The budgets for frames, in bytes. With names, meters and failures, a recorder holds less than 32 MiB for 10,000 routes
+// and 10,000 services, which the garbage collector may double.
+const (
+	totalsBudget  = 4 << 20
+	detailsBudget = 16 << 20
+)
+
+// Recorder keeps the statistics and the failed requests of one node. Its methods may be called from any goroutine.
+type Recorder struct {
+	queueing sync.Mutex
+	queue    []changed
+
+	failures failureLog
+
+	mu      sync.Mutex
+	totals  *history // of namespaces, apart so that many routes do not cost them resolution
+	details *history // of routes and services
+	sampled int64    // when
+	doubted int      // for how many more ticks nothing expires, because the clock has jumped
+	version uint64   // increases with each change of the histories
+}
+
+// changed is a source that has counted something since its last sample.
+type changed struct {
+	key    Key
+	meter  *Meter
+	source Source
+	id     uint32
+}
+
+// NewRecorder returns an empty recorder.
+func NewRecorder() *Recorder {
+	return &Recorder{totals: newHistory(totalsBudget), details: newHistory(detailsBudget)}
+}
+
+// Changed must be called after a source has counted something. Until its next sample, further calls only read a flag.
+// The recorder may be nil.
+func (r *Recorder) Changed(key Key, m *Meter, source Source) {
+	if r == nil || m.queued.Load() || m.queued.Swap(true) {
+		return
+	}
+	r.queueing.Lock()
+	defer r.queueing.Unlock()
+	r.queue = append(r.queue, changed{key: key, meter: m, source: source})
+}
+
+// Failed keeps a failed request. The recorder may be nil.
+func (r *Recorder) Failed(e *tail.Event) {
+	if r != nil {
+		r.failures.add(e)
+	}
+}
+
+// sample moves what the sources have counted into the histories. The caller holds mu.
+func (r *Recorder) sample(now int64) {
+	at, elapsed := r.sampled, now-r.sampled // the timer fires just after the end of a frame
+	if elapsed < 0 || elapsed > 2*tick {
+		at = now
+	}
+	if r.sampled != 0 && max(elapsed, -elapsed) > hour {
+		r.doubted = hour / tick
+	}
+	r.sampled = now
+
+	r.queueing.Lock()
+	queue := r.queue
+	r.queue = make([]changed, 0, len(queue))
+	r.queueing.Unlock()
+	if len(queue) > 0 {
+		r.version++
+		r.recordTotals(r.recordDetails(queue, at), at)
+	}
+	r.totals.compact(now)
+	r.details.compact(now)
+}
+
+// recordDetails samples sources, and returns the sums of the routes by namespace.
+func (r *Recorder) recordDetails(queue []changed, at int64) map[string]*Counts {
+	order := make([]uint64, len(queue)) // ID and index
+	for i := range queue {
+		queue[i].id = r.details.id(queue[i].key, at)
+		order[i] = uint64(queue[i].id)<<32 | uint64(i)
+	}
+	slices.Sort(order)
+	namespaces, c := map[string]*Counts{}, new(Counts)
+	for _, position := range order {
+		q := &queue[uint32(position)]
+		q.meter.queued.Store(false) // first, so that a request that is counted meanwhile queues it again
+		*c = Counts{}
+		q.source.Totals(c)
+		q.meter.take(c)
+		r.details.out.write(q.id, c)
+		if q.key.Kind == Route {
+			total := namespaces[q.key.Namespace]
+			if total == nil {
+				total = new(Counts)
+				namespaces[q.key.Namespace] = total
+			}
+			total.add(c)
+		}
+	}
+	r.details.commit(at)
+	return namespaces
+}
+
+func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
+	type record struct {
+		id     uint32
+		counts *Counts
+	}
+	records := make([]record, 0, len(namespaces))
+	for name, c := range namespaces {
+		records = append(records, record{r.totals.id(Key{Kind: Namespace, Namespace: name}, at), c})
+	}
+	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.id, b.id) })
+	for _, rec := range records {
+		r.totals.out.write(rec.id, rec.counts)
+	}
+	r.totals.commit(at)
+}
+
+// Tick takes a sample and drops expired data. After the clock has jumped it keeps all data for an hour, in case the
+// clock is corrected.
+func (r *Recorder) Tick(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.sample(now.Unix()); r.doubted > 0 {
+		r.doubted--
+		return
+	}
+	r.totals.expire(now.Unix())
+	r.details.expire(now.Unix())
+}
+
+// A file is saved as often as writeRate allows, but at least every maxSavePause.
+const (
+	writeRate    = 64 << 10 // bytes a second
+	maxSavePause = 5 * time.Minute
+)
+
+// Start loads a file, unless path is empty. The function that it returns takes samples and saves them until its context
+// ends, and then once more.
+func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Context) {
+	file := &keeper{recorder: r, path: path, logger: logger}
+	file.load()
+	return func(ctx context.Context) {
+		for ctx.Err() == nil {
+			select {
+			case <-time.After(time.Until(time.Unix(floor(time.Now().Unix(), tick)+tick, 0))):
+			case <-ctx.Done():
+			}
+			r.Tick(time.Now())
+			file.saveIfDue()
+		}
+		r.Tick(time.Now())
+		file.save()
+	}
+}

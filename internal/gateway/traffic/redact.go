@@ -1,0 +1,69 @@
+package traffic
+
+import (
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+// hidden replaces what a reason must not show.
+const hidden = "…"
+
+// minSecret is the length from which a value of the request is looked for in a reason. Shorter ones match by chance.
+const minSecret = 4
+
+// maxScanned bounds the part of a reason that is redacted. The rest is dropped.
+const maxScanned = 2 << 10
+
+var (
+	quoted   = regexp.MustCompile(`"(?:[^"\\]|\\.)*(?:"|\\?$)|\B'.*?(?:'\B|$)`)
+	urlQuery = regexp.MustCompile(`\?[^\s"]+`)
+	userInfo = regexp.MustCompile(`://[^\s/]*@`)
+)
+
+// Redact removes from an error message what may come from a request or a response: quoted strings other than URLs, the
+// queries and user information of URLs, and the values in the query and the Authorization header of the request.
+func Redact(reason, query string, header http.Header) string {
+	if len(reason) > maxScanned {
+		reason = reason[:strings.LastIndexByte(reason[:maxScanned], ' ')+1] + hidden
+	}
+	if strings.IndexByte(reason, '"') >= 0 || strings.IndexByte(reason, '\'') >= 0 {
+		reason = quoted.ReplaceAllStringFunc(reason, func(s string) string {
+			if strings.HasPrefix(s, `"http://`) || strings.HasPrefix(s, `"https://`) {
+				if base, _, cut := strings.Cut(s, "?"); cut {
+					return base + `"`
+				}
+				return s
+			}
+			return s[:1] + hidden + s[:1]
+		})
+	}
+	if strings.IndexByte(reason, '?') >= 0 {
+		reason = urlQuery.ReplaceAllLiteralString(reason, "?"+hidden)
+	}
+	if strings.IndexByte(reason, '@') >= 0 {
+		reason = userInfo.ReplaceAllLiteralString(reason, "://")
+	}
+	if reason == "" {
+		return reason
+	}
+	for pair := range strings.SplitSeq(query, "&") {
+		value := pair[strings.IndexByte(pair, '=')+1:]
+		if reason = hide(reason, value); strings.ContainsAny(value, "%+") {
+			decoded, _ := url.QueryUnescape(value) // empty if it is invalid
+			reason = hide(reason, decoded)
+		}
+	}
+	for _, value := range header["Authorization"] {
+		reason = hide(reason, value[strings.IndexByte(value, ' ')+1:])
+	}
+	return reason
+}
+
+func hide(reason, value string) string {
+	if len(value) < minSecret {
+		return reason
+	}
+	return strings.ReplaceAll(reason, value, hidden)
+}
