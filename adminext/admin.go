@@ -1,9 +1,11 @@
 package adminext
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 
 	"github.com/caddyserver/caddy/v2"
 
@@ -14,7 +16,12 @@ func init() { caddy.RegisterModule(new(Admin)) }
 
 // Admin mounts the admin API on Caddy's admin endpoint, under /dgate/. It has no configuration of
 // its own; everything is that of the dgate app.
-type Admin struct{ handler *Handler }
+type Admin struct {
+	handler *Handler
+
+	once    sync.Once
+	closing context.Context // done when the admin endpoint is replaced or stopped
+}
 
 // CaddyModule implements [caddy.Module].
 func (*Admin) CaddyModule() caddy.ModuleInfo {
@@ -23,7 +30,7 @@ func (*Admin) CaddyModule() caddy.ModuleInfo {
 
 // Provision implements [caddy.Provisioner].
 func (a *Admin) Provision(ctx caddy.Context) error {
-	a.handler = New(activeApp, ctx.Logger())
+	a.handler = New(appLookup(ctx), ctx.Logger())
 	return nil
 }
 
@@ -31,7 +38,14 @@ func (a *Admin) Provision(ctx caddy.Context) error {
 // and the path without the slash, so that it is not redirected.
 func (a *Admin) Routes() []caddy.AdminRoute {
 	serve := caddy.AdminHandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		a.handler.ServeHTTP(w, r)
+		a.once.Do(func() { // only a request leads to the server
+			var cancel func()
+			a.closing, cancel = context.WithCancel(context.Background())
+			if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok {
+				server.RegisterOnShutdown(cancel)
+			}
+		})
+		a.handler.serveUntil(a.closing, w, r)
 		return nil
 	})
 	return []caddy.AdminRoute{{Pattern: "/dgate", Handler: serve}, {Pattern: "/dgate/", Handler: serve}}
@@ -41,13 +55,23 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 var ErrNoStore = refuse(http.StatusServiceUnavailable, resource.Internal,
 	"no dgate app is configured; put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}")
 
-// activeApp finds the app of the config that runs now. It is looked up for each request, since
-// after a failed reload this module belongs to a config that never ran.
-func activeApp() (App, error) {
-	ctx := caddy.ActiveContext()
-	if ctx.Context == nil { // the admin endpoint is there before the first config runs
-		return nil, refuse(http.StatusServiceUnavailable, resource.NoLeader, "Caddy is still starting (joining a cluster takes a few seconds); try again")
+// appLookup finds the app of the config that runs now. It is looked up for each request, since
+// after a failed reload the module of own belongs to a config that never ran.
+func appLookup(own caddy.Context) func() (App, error) {
+	return func() (App, error) {
+		switch active := caddy.ActiveContext(); {
+		case active.Context != nil:
+			return appOf(active)
+		case !caddy.Exiting(): // the admin endpoint is there before the first config runs
+			return nil, refuse(http.StatusServiceUnavailable, resource.NoLeader, "Caddy is still starting (joining a cluster takes a few seconds); try again")
+		case own.Err() == nil: // during shutdown_delay and grace_period, Caddy has no active config
+			return appOf(own)
+		}
+		return nil, refuse(http.StatusServiceUnavailable, resource.NoLeader, "Caddy is shutting down")
 	}
+}
+
+func appOf(ctx caddy.Context) (App, error) {
 	found, err := ctx.AppIfConfigured("dgate")
 	if errors.Is(err, caddy.ErrNotConfigured) || err == nil && found == nil {
 		return nil, ErrNoStore

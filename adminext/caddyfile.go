@@ -13,6 +13,13 @@ func init() {
 	// Before all that answers or hands requests to routes of their own; after what authenticates,
 	// which a script of dgate_js may do too.
 	httpcaddyfile.RegisterDirectiveOrder("dgate_admin", httpcaddyfile.Before, "invoke")
+
+	httpcaddyfile.RegisterHandlerDirective("dgate_probes", func(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
+		p := new(Probes)
+		return p, p.UnmarshalCaddyfile(h.Dispenser)
+	})
+	// Before redirects, rewrites and authentication, none of which a load balancer's probe passes.
+	httpcaddyfile.RegisterDirectiveOrder("dgate_probes", httpcaddyfile.Before, "redir")
 }
 
 func parseSite(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -25,6 +26,7 @@ var nodePaths = []struct {
 	{[]string{"healthz"}, methods{http.MethodGet: {run: healthz, alive: true, need: free}}},
 	{[]string{"health"}, methods{http.MethodGet: {run: healthz, alive: true, need: free}}},
 	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, alive: true, need: free}}},
+	{[]string{"readyz", "traffic"}, methods{http.MethodGet: {run: readyForTraffic, alive: true, need: free}}},
 	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: reads}}},
 	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes, dryRun: reads}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
@@ -101,17 +103,23 @@ type health struct {
 	Version string `json:"version,omitempty"`
 }
 
-// healthz says that the process is there.
+// healthz says that the process is running, and not about to exit.
 func healthz(c *call) (*reply, error) {
+	if caddy.Exiting() {
+		return shuttingDown(), nil
+	}
 	return jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()}), nil
 }
 
 // readyWait bounds how long a readiness check waits for the app to become ready.
 const readyWait = time.Second
 
-// readyz says whether the node can serve requests. It opens the store, and reports an error in
+// readyz says whether the node accepts writes. It opens the store, and reports an error in
 // doing so as not being ready.
 func readyz(c *call) (*reply, error) {
+	if c.draining() {
+		return shuttingDown(), nil
+	}
 	if err := c.open(); err != nil {
 		return c.notReady(err), nil
 	}
@@ -145,7 +153,7 @@ const noLeader = "no leader"
 
 // notReady has the words of the original DGate, and our reason if it may be told.
 func (c *call) notReady(err error) *reply {
-	body := health{Status: "not ready"}
+	body := health{Status: statusNotReady}
 	failed, storage := errors.AsType[StorageError](err)
 	switch code := resource.CodeOf(err); {
 	case storage:

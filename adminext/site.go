@@ -1,6 +1,7 @@
 package adminext
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
@@ -34,13 +35,14 @@ func init() { caddy.RegisterModule(new(Site)) }
 type Site struct {
 	// Static tokens. Requests must send one of these, or a stored token, as `Authorization: Bearer
 	// <token>`. Placeholders such as `{env.DGATE_ADMIN_TOKEN}` are replaced when the configuration is
-	// loaded. The health checks `/dgate/healthz`, `/dgate/health` and `/dgate/readyz` need no token.
-	// Default: none, and no token is required.
+	// loaded. The health checks `/dgate/healthz`, `/dgate/health`, `/dgate/readyz` and
+	// `/dgate/readyz/traffic` need no token. Default: none, and no token is required.
 	Tokens []string `json:"tokens,omitempty"`
 	// Require a token even if no static tokens are configured, so that only stored tokens grant access.
 	RequireToken bool `json:"require_token,omitempty"`
 
 	handler *Handler
+	closing context.Context     // done when the server stops accepting connections
 	sums    [][sha256.Size]byte // of the tokens
 	open    bool                // nothing is known to authenticate
 	foreign bool                // a bearer token can be for what authenticates before
@@ -66,8 +68,12 @@ func (s *Site) Provision(ctx caddy.Context) error {
 		}
 		s.sums = append(s.sums, sha256.Sum256([]byte(token)))
 	}
-	s.handler = New(activeApp, ctx.Logger())
+	s.handler = New(appLookup(ctx), ctx.Logger())
 	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	var cancel func()
+	if s.closing, cancel = context.WithCancel(ctx); ok {
+		server.RegisterOnShutdown(cancel)
+	}
 	if !s.closed() {
 		s.foreign = ok && guarded(ctx, server)
 		s.open = !s.foreign && (!ok || !demandsCertificates(server))
@@ -93,7 +99,7 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		rep.write(w, 0) // which tells nothing about the store
 		return nil
 	}
-	s.handler.ServeHTTP(w, visiting(r, v))
+	s.handler.serveUntil(s.closing, w, visiting(r, v))
 	return nil
 }
 

@@ -79,6 +79,20 @@ func (a *App) Ready(context.Context) error {
 	return nil
 }
 
+// ReadyForTraffic implements [adminext.TrafficReporter]. A node that will never get another change is not ready.
+func (a *App) ReadyForTraffic(ctx context.Context) error {
+	if !a.stores && !a.node.Open() {
+		return nil // only scripts, which open the store when they need it
+	}
+	if err := a.node.CheckServing(ctx); err != nil {
+		return err
+	}
+	if status := a.node.Store.Status(); status.Removed || status.Superseded {
+		return a.Ready(ctx)
+	}
+	return nil
+}
+
 // Status implements [adminext.App].
 func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	s := a.node.Store.Status()

@@ -311,7 +311,7 @@ func (a *App) Proxy() *handlers.Proxy { return a.proxy }
 func (a *App) Policies() *handlers.Policies { return a.policies }
 
 // Consumers looks up API keys for the directive dgate_key_auth.
-func (a *App) Consumers() handlers.Consumers { return a.node.Data }
+func (a *App) Consumers() handlers.Consumers { return servingConsumers{a} }
 
 // GlobalHeaderList implements [handlers.App].
 func (a *App) GlobalHeaderList() handlers.GlobalHeaders { return a.headers }

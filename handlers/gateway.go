@@ -72,7 +72,8 @@ type Gateway struct {
 	headers GlobalHeaders
 	logger  *zap.Logger
 	debug   bool
-	offline bool // no Caddy server logs its errors
+	closing context.Context // see serverClosing
+	offline bool            // no Caddy server logs its errors
 }
 
 // CaddyModule implements [caddy.Module].
@@ -92,6 +93,7 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	h.app, h.logger = app.(App), ctx.Logger()
 	h.debug = request.Debugging(h.logger)
 	h.headers = h.app.GlobalHeaderList()
+	h.closing = serverClosing(ctx)
 	h.app.PrepareServer(ctx)
 	return errors.Join(redact.Server(ctx), h.app.RequireStore())
 }

@@ -1,7 +1,6 @@
 package handlers
 
 import (
-	"context"
 	"net/http"
 	"time"
 
@@ -12,9 +11,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
-
-// readyTimeout is how long a request waits for the store to open.
-const readyTimeout = 10 * time.Second
 
 // moduleHeader names the versions of the modules that served a request, when Caddy logs at debug level.
 const moduleHeader = "X-DGate-Module"
@@ -30,6 +26,11 @@ type routing struct {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if h.closing != nil && isEventSource(r) {
+		var release func()
+		r, release = limitEventSource(h.closing, w, r)
+		defer release()
+	}
 	out := &request.Writer{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, Headers: h.headers, Request: r}
 	route := h.match(r)
 	if h.fallsThrough(route.Err) {
@@ -65,13 +66,9 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 func (h *Gateway) match(r *http.Request) routing {
 	route := routing{state: request.StateOf(r), host: r.Host, began: time.Now()}
 	gw := h.app.Gateway()
-	if gw.Table() == nil {
-		ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
-		defer cancel()
-		if err := h.app.Wait(ctx); err != nil {
-			route.Err = &gateway.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second, Err: err}
-			return route
-		}
+	if err := awaitResources(r.Context(), h.app); err != nil {
+		route.Err = &gateway.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second, Err: err}
+		return route
 	}
 	request.Normalize(r)
 	table := gw.Table()

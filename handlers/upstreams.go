@@ -142,12 +142,8 @@ func (u *Upstreams) dials(ctx context.Context) ([]string, error) {
 
 // GetUpstreams implements [reverseproxy.UpstreamSource].
 func (u *Upstreams) GetUpstreams(r *http.Request) ([]*reverseproxy.Upstream, error) {
-	if u.app.Gateway().Table() == nil {
-		ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
-		defer cancel()
-		if err := u.app.Wait(ctx); err != nil {
-			return nil, errors.Join(fmt.Errorf("service %s/%s", u.Namespace, u.Service), err)
-		}
+	if err := awaitResources(r.Context(), u.app); err != nil {
+		return nil, errors.Join(fmt.Errorf("service %s/%s", u.Namespace, u.Service), err)
 	}
 	dials, err := u.dials(r.Context())
 	if err != nil {

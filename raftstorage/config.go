@@ -126,7 +126,8 @@ const (
 const (
 	serverIDFile  = "server-id"
 	clusterIDFile = "cluster-id"
-	joiningFile   = "joining" // there while a node without a log waits to be admitted
+	joiningFile   = "joining"     // there while a node without a log waits to be admitted
+	partialFile   = "catching-up" // there until a node that joins has caught up
 )
 
 func (c Config) withDefaults() Config {

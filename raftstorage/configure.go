@@ -205,6 +205,7 @@ func (s *store) start(c *Cluster, p place) error {
 	s.cluster.Store(c)
 	s.place = p
 	s.standstill.Store(nil)
+	s.completeLater()
 	s.log().Info("the cluster is configured", zap.String("address", string(m.address)))
 	return nil
 }

@@ -27,6 +27,9 @@ type data struct {
 	pledge   *form.Pledge
 	upkeep   upkeep
 
+	partial   atomic.Bool   // the state has never caught up with the cluster
+	completed atomic.Uint64 // the index at which it did, if in this process
+
 	rebuilt string                 // why the state does not come from state.db, or ""
 	behind  bool                   // the log had entries that the state did not have
 	keeping sync.Mutex             // held while the copy of the cluster's id is written

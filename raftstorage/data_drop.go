@@ -52,6 +52,9 @@ func (d *data) finishDrop() error {
 	if err != nil {
 		return err
 	}
+	if err := d.markPartial(); err != nil {
+		return err
+	}
 	if !d.cfg.Memory {
 		if err := os.RemoveAll(d.cfg.path(disk.SnapshotDir)); err != nil {
 			return fmt.Errorf("snapshot directory: %w", err)

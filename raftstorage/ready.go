@@ -60,7 +60,11 @@ func (s *store) named(ctx context.Context, atMost time.Duration) error {
 	if err := s.db.Until(ctx, func() bool { return s.db.ClusterID() != "" }); err != nil {
 		return fmt.Errorf("wait for a cluster: %w", err)
 	}
-	return s.settled(ctx)
+	if err := s.settled(ctx); err != nil {
+		return err
+	}
+	s.complete()
+	return nil
 }
 
 // caughtUp waits until this node has applied everything that was agreed on. One of several cannot

@@ -64,6 +64,9 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	if err != nil {
 		return nil, err
 	}
+	if err := s.findPartial(c); err != nil {
+		return nil, err
+	}
 	s.membership = s.newMembership()
 	s.rpc = s.newRPC()
 	s.restorer = &restorer{&s.data, s.propose}
@@ -72,6 +75,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	}
 	s.startLocking()
 	s.rpc.serving.Store(true)
+	s.completeLater()
 	return s, s.ready(ctx)
 }
 

@@ -153,6 +153,7 @@ func (n *Node) Use(s *Settings) error {
 		return err
 	}
 	n.settings.Store(s)
+	n.serving.Store(false) // a new join list may change it; the next request checks
 	n.guard()
 	n.Gateway.Configure(s.Gateway)
 	n.Certs.Configure(s.Certificates)

@@ -68,6 +68,7 @@ type Node struct {
 	// Ready is closed when there is a table to route by.
 	Ready chan struct{}
 
+	serving  atomic.Bool // see CheckServing
 	key      Key
 	process  string     // tells it from others in records
 	guarding sync.Mutex // held while the rules of Fetch change

@@ -39,7 +39,12 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 				if !show.json {
 					show.hints = s.stderr
 				}
-				_, err := client.Download(cmd.Context(), adminclient.Get(query, "tail"), show)
+				var err error
+				for show.reconnect = true; show.reconnect && err == nil; {
+					show.reconnect = false
+					_, err = client.Download(cmd.Context(), adminclient.Get(query, "tail"), show)
+					query.Del("since") // those were shown
+				}
 				if cmd.Context().Err() != nil {
 					return nil // that is how it ends
 				}
@@ -63,6 +68,7 @@ type tailLines struct {
 	detailed      bool // lines also name the client and the upstream that has failed
 	awaitsEarlier bool // the next batch must have the earlier failures
 	missing       func(nodes []string)
+	reconnect     bool // the server ends the stream because of a reload
 }
 
 // Write implements [io.Writer].
@@ -78,11 +84,15 @@ func (l *tailLines) Write(data []byte) (int, error) {
 			return len(data), nil
 		}
 		l.rest = rest
-		var batch tail.Batch
+		var batch struct {
+			tail.Batch
+			Reconnect bool `json:"reconnect"`
+		}
 		if err := json.Unmarshal(line, &batch); err != nil {
 			return 0, fmt.Errorf("read event stream: %w", err)
 		}
-		if err := l.show(batch); err != nil {
+		l.reconnect = batch.Reconnect
+		if err := l.show(batch.Batch); err != nil {
 			return 0, err
 		}
 	}

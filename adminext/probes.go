@@ -1,0 +1,128 @@
+package adminext
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+func init() { caddy.RegisterModule(new(Probes)) }
+
+// Probes serves the health probes without the admin API: `/dgate/healthz` (liveness),
+// `/dgate/readyz/traffic` (for load balancers) and `/dgate/readyz` (accepts writes). They need no token
+// and show only a status. All other requests go to the next handler.
+type Probes struct{ handler *Handler }
+
+// CaddyModule implements [caddy.Module].
+func (*Probes) CaddyModule() caddy.ModuleInfo {
+	return caddy.ModuleInfo{ID: "http.handlers.dgate_probes", New: func() caddy.Module { return new(Probes) }}
+}
+
+// Provision implements [caddy.Provisioner].
+func (p *Probes) Provision(ctx caddy.Context) error {
+	p.handler = New(appLookup(ctx), ctx.Logger())
+	_, err := ctx.App("dgate")
+	return err
+}
+
+// UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:
+//
+//	dgate_probes [<matcher>]
+func (*Probes) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
+	d.Next()
+	if d.NextArg() || d.NextBlock(0) {
+		return d.Errf("dgate_probes takes only a matcher, not %q", d.Val())
+	}
+	return nil
+}
+
+// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+func (p *Probes) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	var probe func(*call) (*reply, error)
+	switch r.URL.Path {
+	case "/dgate/healthz":
+		probe = healthz
+	case "/dgate/readyz":
+		probe = readyz
+	case "/dgate/readyz/traffic":
+		probe = readyForTraffic
+	}
+	if probe == nil || r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return next.ServeHTTP(w, r)
+	}
+	code, status := p.run(probe, r)
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(code)
+	return json.NewEncoder(w).Encode(health{Status: status})
+}
+
+// run returns the result of a probe without its details, which include addresses and errors.
+func (p *Probes) run(probe func(*call) (*reply, error), r *http.Request) (code int, status string) {
+	app, err := p.handler.lookup()
+	if err != nil {
+		return http.StatusServiceUnavailable, statusNotReady
+	}
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = "" // anonymous clients must not make the node wait for an index or ask the leader
+	rep, err := probe(&call{app: app, r: r, log: app.Logger()})
+	var body health
+	if err != nil || json.Unmarshal(rep.body, &body) != nil {
+		return http.StatusServiceUnavailable, statusNotReady
+	}
+	return rep.status, body.Status
+}
+
+// statusNotReady is the status of a failed probe that has no more specific one.
+const statusNotReady = "not ready"
+
+// TrafficReporter is an [App] that can be unfit for client requests while it runs.
+type TrafficReporter interface {
+	// ReadyForTraffic returns nil if a load balancer should send requests to this node.
+	ReadyForTraffic(ctx context.Context) error
+}
+
+// readyForTraffic is the probe for load balancers. Unlike readyz, it needs neither a leader nor a writable disk.
+func readyForTraffic(c *call) (*reply, error) {
+	if c.draining() {
+		return shuttingDown(), nil
+	}
+	if app, ok := c.app.(TrafficReporter); ok {
+		if err := app.ReadyForTraffic(c.r.Context()); err != nil {
+			return c.notReady(resource.Errorf(resource.Overloaded, "%v", err)), nil
+		}
+	}
+	return healthz(c)
+}
+
+// draining reports whether the request's listener closes after Caddy's shutdown_delay, in an exit or a reload.
+func (c *call) draining() bool {
+	if caddy.Exiting() {
+		return true
+	}
+	ctx := c.r.Context()
+	repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	if !ok || ctx.Value(caddyhttp.ServerCtxKey) == nil {
+		return false
+	}
+	closing, _ := repl.Get("http.shutting_down")
+	return closing == true
+}
+
+func shuttingDown() *reply {
+	rep := jsonReply(http.StatusServiceUnavailable, health{Status: "shutting down"})
+	rep.header.Set("Retry-After", retryAfter)
+	return rep
+}
+
+var (
+	_ caddy.Provisioner           = (*Probes)(nil)
+	_ caddyfile.Unmarshaler       = (*Probes)(nil)
+	_ caddyhttp.MiddlewareHandler = (*Probes)(nil)
+)

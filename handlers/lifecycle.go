@@ -1,0 +1,63 @@
+package handlers
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/drain"
+)
+
+// readyTimeout is how long a request waits for the store to open.
+const readyTimeout = 10 * time.Second
+
+// clusteredApp is an [App] whose store can be open before it has the resources of its cluster.
+type clusteredApp interface {
+	// AwaitResources returns nil once the routing table has them. It may fail without waiting.
+	AwaitResources(ctx context.Context) error
+}
+
+// awaitResources returns nil if requests can be routed.
+func awaitResources(ctx context.Context, app App) error {
+	if app.Gateway().Table() == nil {
+		ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+		defer cancel()
+		if err := app.Wait(ctx); err != nil {
+			return err
+		}
+	}
+	if clustered, ok := app.(clusteredApp); ok {
+		return clustered.AwaitResources(ctx)
+	}
+	return nil
+}
+
+// serverClosing returns a context that is done when the handler's server stops accepting connections, or nil if
+// there is no server.
+func serverClosing(ctx caddy.Context) context.Context {
+	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	if !ok || server == nil {
+		return nil
+	}
+	closing, cancel := context.WithCancel(ctx)
+	server.RegisterOnShutdown(cancel)
+	return closing
+}
+
+// eventSourceGrace is how long a subscription to server-sent events may delay Caddy's exit.
+const eventSourceGrace = 2 * time.Second
+
+// isEventSource reports whether a request subscribes to server-sent events. Such a stream has no end, and its client
+// reconnects. A streamed response to a POST, as from an LLM, does end and gets the whole grace period.
+func isEventSource(r *http.Request) bool {
+	accept := r.Header["Accept"]
+	return len(accept) == 1 && accept[0] == "text/event-stream" && r.Method == http.MethodGet
+}
+
+// limitEventSource ends a subscription when Caddy exits. It outlives reloads.
+func limitEventSource(closing context.Context, w http.ResponseWriter, r *http.Request) (limited *http.Request, release func()) {
+	return drain.Limit(closing, w, r, eventSourceGrace, caddy.Exiting)
+}

@@ -1,0 +1,96 @@
+package raftstorage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/state/atomicfile"
+)
+
+var errNotJoined = errors.New("this node has not joined its cluster yet")
+
+// CaughtUp returns nil if this node has caught up with its cluster at least once, in this process or an earlier
+// one. Until then its state is empty, or an early part of the log that may have credentials revoked long ago. While
+// there is a leader to catch up with, it waits until ctx is done. The index is where this process caught up, or 0.
+func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
+	s, err := n.current()
+	if err != nil {
+		return 0, err
+	}
+	if !s.partial.Load() {
+		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.untouched() {
+			return 0, errNotJoined // it ran standalone before, and drops that empty store when it reaches the cluster
+		}
+		return s.completed.Load(), nil
+	}
+	if leader, _ := s.leading.get(); !leader.known() {
+		return 0, errNotJoined
+	}
+	if until(ctx, func() bool { return !s.partial.Load() }) != nil {
+		return 0, errors.New("this node is still catching up with its cluster")
+	}
+	return s.completed.Load(), nil
+}
+
+// findPartial decides, before raft starts, whether the state has yet to catch up for the first time.
+func (s *store) findPartial(c *Cluster) error {
+	if s.db.ClusterID() == "" && !c.mayBegin() {
+		return s.markPartial()
+	}
+	_, err := os.Stat(s.cfg.path(partialFile))
+	s.partial.Store(err == nil)
+	return nil
+}
+
+// markPartial records that the state is not the cluster's yet. A full disk must not keep the store from opening.
+func (d *data) markPartial() error {
+	d.partial.Store(true)
+	if err := atomicfile.Write(d.cfg.path(partialFile), nil, !d.cfg.Memory); err != nil && !state.NoSpace(err) {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	return nil
+}
+
+// completeLater removes the mark of markPartial, if there is one, when the state has caught up.
+func (s *store) completeLater() {
+	if !s.partial.Load() {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	s.later(func() {
+		defer cancel()
+		select {
+		case <-s.stop:
+		case <-ctx.Done():
+		}
+	})
+	s.later(func() {
+		defer cancel()
+		for s.named(ctx, s.cfg.timing.catchUp) != nil {
+			if !sleep(ctx, s.cfg.timing.retry) {
+				return
+			}
+		}
+	})
+}
+
+// complete records that the state has caught up.
+func (d *data) complete() {
+	if !d.partial.Load() {
+		return
+	}
+	err := atomicfile.Remove(d.cfg.path(partialFile))
+	if err == nil {
+		err = atomicfile.SyncDir(d.cfg.Dir)
+	}
+	if err != nil {
+		d.log().Warn("failed to record that this node has caught up; after a restart, it will need a leader before it serves requests", zap.Error(err))
+	}
+	d.completed.Store(d.db.Applied())
+	d.partial.Store(false)
+}

@@ -1,0 +1,222 @@
+package tests
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/coder/websocket"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+)
+
+// probedCaddyfile has the gateway and the probes on one site, and the admin API on another. It has no grace period,
+// so Caddy waits for requests without a limit.
+func probedCaddyfile(global, app string) string {
+	return `{
+	admin {$ADMIN_ADDR}
+	default_bind 127.0.0.1
+	` + global + `
+	dgate {
+		` + app + `
+	}
+}
+http://:{$SITE_PORT} {
+	dgate_probes
+	handle /keyed {
+		dgate_key_auth
+		respond ok
+	}
+	dgate
+}
+http://:{$HTTP_PORT} {
+	dgate_admin {
+		token secret
+	}
+}
+`
+}
+
+func (g *gateway) adminSite() string { return "http://127.0.0.1:" + g.Env()["HTTP_PORT"] }
+
+func adminSiteToken() http.Header { return http.Header{"Authorization": {"Bearer secret"}} }
+
+// awaitStatus waits until a URL responds with a status, and returns the response.
+func (g *gateway) awaitStatus(url string, status int) (got *harness.Answer) {
+	g.t.Helper()
+	if err := harness.Await(func() (err error) {
+		if got, err = harness.Get(url); err == nil && got.Status != status {
+			err = fmt.Errorf("GET %s: %s, want %d", url, got, status)
+		}
+		return err
+	}); err != nil {
+		g.t.Fatal(err)
+	}
+	return got
+}
+
+func (g *gateway) expectStatus(url string, status int) {
+	g.t.Helper()
+	if got := g.do(harness.Request{URL: url, Header: http.Header{"X-Api-Key": {"key"}}}); got.Status != status {
+		g.t.Errorf("GET %s: %s, want %d", url, got, status)
+	}
+}
+
+// openStream sends a request and leaves the response's body unread.
+func (g *gateway) openStream(url, accept string) *bufio.Reader {
+	g.t.Helper()
+	req, err := http.NewRequestWithContext(context.WithoutCancel(g.t.Context()), http.MethodGet, url, http.NoBody)
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	if strings.HasPrefix(url, g.adminSite()+"/") {
+		req.Header = adminSiteToken()
+	}
+	req.Header.Set("Accept", accept)
+	resp, err := harness.Client.Do(req)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		g.t.Fatalf("GET %s: %v, %v", url, resp, err)
+	}
+	g.t.Cleanup(func() { resp.Body.Close() })
+	return bufio.NewReader(resp.Body)
+}
+
+// No stream keeps Caddy from exiting, whether it began in this configuration or an earlier one.
+func TestStreamsEndAtExit(t *testing.T) {
+	t.Parallel()
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g := startGateway(t, probedCaddyfile("", ""))
+	g.service("up", nil, up.URL)
+	g.route("up", "up", "", fields{"paths": []string{"/up"}})
+	g.openStream(g.Site+"/up?events=1", "text/event-stream")
+	if err := errors.Join(g.Write(probedCaddyfile("", "tags reloaded")), g.Reload()); err != nil {
+		t.Fatal(err)
+	}
+	g.openStream(g.Site+"/up?events=1", "text/event-stream")
+	g.openStream(g.Admin+"/dgate/tail", "*/*")
+	g.openStream(g.adminSite()+"/dgate/tail", "*/*")
+	socket, _, err := websocket.Dial(t.Context(), g.Site+"/up", nil) //nolint:bodyclose // Dial has read it
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.CloseNow() //nolint:errcheck // the server has closed it
+	upload, stalled := io.Pipe()
+	defer stalled.Close()
+	go func() {
+		_, _ = harness.Do(t.Context(), harness.Request{Method: http.MethodPost, URL: g.adminSite() + "/dgate/cluster/restore", Header: adminSiteToken(), Body: upload})
+	}()
+	if err := g.AwaitLog("restoring a backup"); err != nil {
+		t.Fatal(err)
+	}
+	if up.Gone() != 0 {
+		t.Error("the reload ended an event stream")
+	}
+	if err := g.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := socket.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusGoingAway {
+		t.Errorf("the WebSocket ended with %v, want the status going away", err)
+	}
+}
+
+// A reload ends tails, whose token it may have removed, and dgate-cli reconnects.
+func TestTailAcrossReload(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, probedCaddyfile("", ""))
+	tails := []*bufio.Reader{g.openStream(g.Admin+"/dgate/tail", "*/*"), g.openStream(g.adminSite()+"/dgate/tail", "*/*")}
+	output := filepath.Join(g.Dir, "caddy.log") // for AwaitLog
+	cli, err := harness.Run(g.Command(t.Context(), "dgate-cli", "tail", "-o", "json"), output)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cli.Kill()
+	shown := func(path string) {
+		t.Helper()
+		if err := harness.Await(func() error {
+			if g.do(harness.Request{URL: g.Site + path}); !strings.Contains(g.Log(), `"path":"`+path+`"`) {
+				return errors.New("dgate-cli tail does not show " + path)
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	shown("/before")
+	if err := errors.Join(g.Write(probedCaddyfile("", "tags reloaded")), g.Reload()); err != nil {
+		t.Fatal(err)
+	}
+	for _, tail := range tails {
+		if rest, err := io.ReadAll(tail); err != nil || !strings.HasSuffix(string(rest), `{"reconnect":true}`+"\n") {
+			t.Errorf("end of a tail: %q, %v", rest, err)
+		}
+	}
+	shown("/after")
+}
+
+// During shutdown_delay the probes fail, and everything else still works.
+func TestProbesInShutdownDelay(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, probedCaddyfile("shutdown_delay 1h", ""))
+	defer g.Kill() //nolint:errcheck // it would run for an hour
+	probes := []string{"/dgate/healthz", "/dgate/readyz", "/dgate/readyz/traffic"}
+	for _, probe := range probes {
+		if got := g.awaitStatus(g.Site+probe, http.StatusOK); got.Body != `{"status":"ok"}`+"\n" || got.Header.Get("X-Raft-Leader") != "" {
+			t.Errorf("%s shows more than a status: %s", probe, got)
+		}
+	}
+	g.expectStatus(g.Site+"/dgate/api/v1/route", http.StatusNotFound)
+	if err := errors.Join(g.Signal(syscall.SIGTERM), g.AwaitLog("shutdown scheduled")); err != nil {
+		t.Fatal(err)
+	}
+	for _, probe := range probes {
+		for _, base := range []string{g.Site, g.adminSite(), g.Admin} {
+			g.expectStatus(base+probe, http.StatusServiceUnavailable)
+		}
+	}
+	g.route("late", "", `export const requestHandler = (ctx) => ctx.response().send("late")`, fields{"paths": []string{"/late"}})
+	put := harness.Request{Method: http.MethodPut, URL: g.adminSite() + "/dgate/api/v1/collection/default/late", Header: adminSiteToken(), Body: strings.NewReader("{}")}
+	if got := g.do(put); got.Status != http.StatusCreated {
+		t.Errorf("a write on the admin site: %s", got)
+	}
+	g.expectStatus(g.Site+"/late", http.StatusOK)
+}
+
+// A node gets traffic from the moment it has its cluster's resources, and then also without a leader.
+func TestProbesOfJoiningNode(t *testing.T) {
+	t.Parallel()
+	block := func(more string) string {
+		return probedCaddyfile("", "cluster {\nsecret \"three nodes of one cluster\"\nlisten {$RAFT_ADDR}\n"+more+"\n}")
+	}
+	first := startGateway(t, block(""))
+	first.route("hello", "", `export const requestHandler = (ctx) => ctx.response().send("hello")`, fields{"paths": []string{"/hello"}})
+	g := startGateway(t, probedCaddyfile("", "")) // as the Debian package starts it
+	g.expectStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK)
+	if err := errors.Join(g.Write(block("join "+ports.Free(t))), g.Reload()); err != nil {
+		t.Fatal(err)
+	}
+	g.expectStatus(g.Site+"/dgate/healthz", http.StatusOK)
+	for _, path := range []string{"/hello", "/keyed", "/dgate/readyz/traffic"} {
+		g.expectStatus(g.Site+path, http.StatusServiceUnavailable)
+	}
+
+	if err := errors.Join(g.Write(block("join "+first.Raft)), g.Reload()); err != nil {
+		t.Fatal(err)
+	}
+	g.awaitStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK)
+	g.expectStatus(g.Site+"/hello", http.StatusOK)
+
+	if err := errors.Join(first.Kill(), g.Restart()); err != nil {
+		t.Fatal(err)
+	}
+	g.expectStatus(g.Site+"/dgate/readyz", http.StatusServiceUnavailable)
+	g.expectStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK)
+	g.expectStatus(g.Site+"/hello", http.StatusOK)
+}
