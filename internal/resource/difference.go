@@ -43,7 +43,7 @@ func Differences(before, after Object) ([]Difference, error) {
 		if !f.Quiet {
 			d.Old, d.New = was, is
 		} else if text, file := a.([]byte); file && !f.Secret && len(text) > 0 && len(b.([]byte)) > 0 {
-			d.Lines = lineDifference(text, b.([]byte))
+			d.Lines = codeDifference(text, b.([]byte))
 		}
 		all = append(all, d)
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
 )
 
 // What changes in a list of policies is told by step and option.
@@ -41,5 +43,29 @@ func TestDifferencesOfUse(t *testing.T) {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestDifferencesOfBundles(t *testing.T) {
+	bundle := func(script, source string) *Module {
+		m := &sourcemap.Map{Sources: []string{"node_modules/a/index.js"}, Mappings: script}
+		if source != "" {
+			m.Embed("main.ts", source+"\n")
+		}
+		return &Module{Payload: []byte(script + "\n" + m.Comment())}
+	}
+	for name, tt := range map[string]struct {
+		before, after *Module
+		want          string
+	}{
+		"source changed":     {bundle("js1", "ts1"), bundle("js2", "ts2"), "-ts1\n+ts2\n"},
+		"package changed":    {bundle("js1", "ts"), bundle("js2", "ts"), "-js1\n+js2\n"},
+		"no embedded source": {bundle("js1", ""), bundle("js2", ""), "-js1\n+js2\n"},
+		"first import":       {&Module{Payload: []byte("ts1\n")}, bundle("js", "ts2"), "-ts1\n+ts2\n"},
+	} {
+		all, err := Differences(tt.before, tt.after)
+		if err != nil || len(all) != 1 || all[0].Lines != "@@ -1,1 +1,1 @@\n"+tt.want {
+			t.Errorf("%s: %+v, %v", name, all, err)
+		}
 	}
 }

@@ -3,6 +3,8 @@ package npm
 import (
 	"encoding/json"
 	"path"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
@@ -39,4 +41,18 @@ func smallMap(data []byte) (*sourcemap.Map, error) {
 	m.Names = []string{}
 	m.SetSegments(lines)
 	return m, nil
+}
+
+// withSource embeds the file in the source map of its bundle, for the console and for diffs, unless that exceeds the
+// limit. Imported files stay out, because their unused parts were never meant to be deployed.
+func (f File) withSource(bundle []byte) []byte {
+	script, m := sourcemap.Split(bundle)
+	if m == nil {
+		return bundle
+	}
+	m.Embed(filepath.Base(f.Path), string(f.Code))
+	if with := slices.Concat(script, []byte(m.Comment())); f.Limit == 0 || len(with) <= f.Limit {
+		return with
+	}
+	return bundle
 }

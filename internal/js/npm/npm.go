@@ -69,7 +69,7 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 		return nil, false, fmt.Errorf("is %s including imported packages, and the limit is %s; the largest are %s",
 			size(len(out.code)), size(f.Limit), out.largest())
 	}
-	return out.code, true, nil
+	return f.withSource(out.code), true, nil
 }
 
 // besides tells whether a path is that of a file in the same folder.

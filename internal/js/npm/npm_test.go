@@ -187,3 +187,25 @@ func write(t *testing.T, file, content string) {
 		t.Fatal(err)
 	}
 }
+
+// A bundle contains the module's own file, unless only that would exceed the limit.
+func TestEmbedsSource(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, code := range project {
+		write(t, filepath.Join(dir, name), code)
+	}
+	comment := "// é" + strings.Repeat("x", 8<<10) + "\n"
+	for _, code := range []string{`import { upper } from "./lib/upper"; export default upper("a" as string);`, `export * from "./lib/upper";`} {
+		for limit, want := range map[int]string{0: comment + code, 8 << 10: ""} {
+			bundle, _, err := npm.File{Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(comment + code), Limit: limit}.Bundle()
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, m := sourcemap.Split(bundle)
+			if got, _ := m.Embedded(); got != want {
+				t.Errorf("%s, limit %d: embedded %d bytes, want %d", code, limit, len(got), len(want))
+			}
+		}
+	}
+}

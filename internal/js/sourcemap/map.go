@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"slices"
 	"sort"
 	"strings"
 )
@@ -14,6 +15,8 @@ type Map struct {
 	Sources  []string `json:"sources"`
 	Names    []string `json:"names"`
 	Mappings string   `json:"mappings"`
+	// SourcesContent has the text of each source, or nil for those that are not embedded.
+	SourcesContent []*string `json:"sourcesContent,omitempty"`
 }
 
 // comment is in front of a map that is in the script itself.
@@ -39,6 +42,24 @@ func Split(code []byte) ([]byte, *Map) {
 		return code, nil
 	}
 	return code[:i], m
+}
+
+// Embed makes text the only embedded source. It adds the name to the sources if nothing maps to it.
+func (m *Map) Embed(name, text string) {
+	if !slices.Contains(m.Sources, name) {
+		m.Sources = append(m.Sources, name)
+	}
+	m.SourcesContent = make([]*string, len(m.Sources))
+	m.SourcesContent[slices.Index(m.Sources, name)] = &text
+}
+
+// Embedded returns the text of the only embedded source. It returns false if there are none or several.
+func (m *Map) Embedded() (text string, ok bool) {
+	found := slices.DeleteFunc(slices.Clone(m.SourcesContent), func(text *string) bool { return text == nil })
+	if len(found) != 1 {
+		return "", false
+	}
+	return *found[0], true
 }
 
 // Segment is one mapping: from a column on, the script comes from a place in a source. Lines and
