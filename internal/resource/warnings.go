@@ -84,6 +84,22 @@ var otherMethods = strings.Fields(`ACL BAN BASELINE-CONTROL BIND CHECKIN CHECKOU
 	MKACTIVITY MKCALENDAR MKCOL MKREDIRECTREF MKWORKSPACE MOVE NOTIFY ORDERPATCH PRI PROPFIND PROPPATCH PURGE QUERY
 	REBIND REPORT SEARCH SUBSCRIBE UNBIND UNCHECKOUT UNLINK UNLOCK UNSUBSCRIBE UPDATE UPDATEREDIRECTREF VERSION-CONTROL`)
 
+// These match the separator and the start of a second entry, in a string that was meant as a list.
+var (
+	joinedPaths = regexp.MustCompile(`[,;\s]/`)
+	joinedURLs  = regexp.MustCompile(`(?i)[,;\s](https?|h2c|wss?)://`)
+)
+
+// Warnings reports what is valid in a service, but probably not intended.
+func (s *Service) Warnings() (warnings []string) {
+	for i, url := range s.URLs {
+		if joinedURLs.MatchString(url) { // not quoted, because its query may hold a credential
+			warnings = append(warnings, index("urls", i)+" is a single URL, not several; make each URL an element of the list")
+		}
+	}
+	return warnings
+}
+
 // pathWarning completes a sentence that begins with a pattern, or is empty.
 func pathWarning(pattern string) string {
 	var b strings.Builder // what is not a parameter
@@ -102,6 +118,8 @@ func pathWarning(pattern string) string {
 	switch {
 	case strings.ContainsAny(fixed, "?#"):
 		return "matches no URL with that query or fragment, because only the path is compared"
+	case joinedPaths.MatchString(fixed):
+		return "is a single pattern, not several; make each path an element of the list"
 	case urlpath.HasDots(fixed):
 		return "matches nothing, because . and .. are resolved before matching"
 	}
