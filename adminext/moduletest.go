@@ -18,6 +18,8 @@ type ModuleTest struct {
 	Request explain.Request
 	// Upstream is what upstreams and others that the module asks answer. Empty: what they were asked, as JSON.
 	Upstream string
+	// SkipGuards omits the policies that require credentials or an allowed address.
+	SkipGuards bool
 }
 
 // ModuleAnswer is the former name of [ModuleTestResult].
@@ -65,9 +67,10 @@ func testModule(c *call) (*reply, error) {
 		return nil, err
 	}
 	var asked struct {
-		Module   json.RawMessage `json:"module"`
-		Request  explain.Request `json:"request"`
-		Upstream string          `json:"upstream"`
+		Module     json.RawMessage `json:"module"`
+		Request    explain.Request `json:"request"`
+		Upstream   string          `json:"upstream"`
+		SkipGuards bool            `json:"skipGuards"`
 	}
 	if err := json.Unmarshal(data, &asked); err != nil || asked.Module == nil {
 		return nil, &resource.Error{Code: resource.BadRequest, Message: `the body must have a module and a request, as in {"module":{"name":"hello","payload":"…"},"request":{"method":"GET","url":"/hello"}}`, Err: err}
@@ -89,7 +92,7 @@ func testModule(c *call) (*reply, error) {
 		return nil, err
 	}
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // what the module writes is its own
-	answer, err := c.app.TestModule(ctx, ModuleTest{module, asked.Request, asked.Upstream})
+	answer, err := c.app.TestModule(ctx, ModuleTest{module, asked.Request, asked.Upstream, asked.SkipGuards})
 	if err != nil {
 		return nil, err
 	}

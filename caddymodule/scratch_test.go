@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-jose/go-jose/v4"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
@@ -12,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/scratch"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
+	"github.com/dgate-io/caddy-dgate/internal/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -129,5 +131,55 @@ func TestRefused(t *testing.T) {
 	}
 	if a, err := run("export const requestHandler = () => { for (;;); }", "/price/7"); err != nil || !strings.Contains(a.Reason, "exceeded the CPU limit") {
 		t.Errorf("%+v, %v", a, err)
+	}
+}
+
+// A test run has neither the real secrets nor an identity provider, and still reaches a module behind guards.
+func TestRunBehindGuards(t *testing.T) {
+	const secret = "the real secret of the shop, which is long enough"
+	bearer := func(audience string) string {
+		token, err := jwt.Sign([]byte(`{"sub":"ada","iss":"https://id.example","exp":9999999999,"aud":"`+audience+`"}`), []byte(secret), jose.HS256)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return token
+	}
+	valid, withSecret := "Authorization: Bearer "+bearer("shop"), `{"jwt":{"secret":"sign","audience":"shop","headers":{"X-User":"sub"}}}`
+	const oidc = `{"oidc":{"issuer":"https://id.example","client_id":"shop","secret":"sign"}}`
+	for name, tt := range map[string]struct {
+		step, header string
+		skip         bool
+		status       int
+		body         string
+	}{
+		"secret":         {step: withSecret, header: valid, status: http.StatusOK, body: `"X-User": "ada"`},
+		"no token":       {step: withSecret, header: "Accept: */*", status: http.StatusUnauthorized},
+		"other audience": {step: withSecret, header: "Authorization: Bearer " + bearer("bank"), status: http.StatusUnauthorized},
+		"issuer":         {step: `{"jwt":{"issuer":"https://id.example"}}`, header: valid, status: http.StatusOK},
+		"cookie":         {step: `{"jwt":{"jwks":"https://id.example/keys","cookie":"t"}}`, header: "Cookie: t=" + bearer("shop"), status: http.StatusOK},
+		"alternative":    {step: `{"auth":{"any":[{"key-auth":{}},` + withSecret + `]}}`, header: valid, status: http.StatusOK},
+		"skipped":        {step: oidc + `,{"ip":{"allow":"10.9.9.9"}},{"caddy":"request_header X-Kept yes"}`, header: "Accept: */*", skip: true, status: http.StatusOK, body: `"X-Kept": "yes"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			app := store(t)
+			module := &resource.Module{Name: "guarded", Namespace: "shop", Payload: []byte(`import { getSecret } from "dgate/secret"; export const requestModifier = () => console.log(getSecret("sign"))`)}
+			if _, err := app.Writer().Apply(t.Context(),
+				change.Change{Object: module},
+				change.Change{Object: &resource.Secret{Name: "sign", Namespace: "shop", Data: secret}},
+				change.Change{Object: &resource.Service{Name: "mtls", Namespace: "shop", URLs: []string{"https://stock.example"}, ClientCertificate: "sign"}},
+				change.Change{Object: &resource.Route{Name: "guarded", Namespace: "shop", Paths: []string{"/guarded"}, Service: "mtls", Modules: []string{"guarded"}, Use: []byte("[" + tt.step + "]")}},
+			); err != nil {
+				t.Fatal(err)
+			}
+			got, err := scratch.Run(t.Context(), app.Store.DB(), adminext.ModuleTest{
+				Module: module, SkipGuards: tt.skip, Request: explain.Request{Method: "GET", URL: "/guarded", Headers: []string{tt.header}},
+			})
+			if err != nil || got.Status != tt.status || !strings.Contains(got.Body, tt.body) {
+				t.Fatalf("%+v, %v", got, err)
+			}
+			if tt.status == http.StatusOK && (len(got.Lines) != 1 || got.Lines[0].Text != "sign") {
+				t.Errorf("the module logged %+v", got.Lines)
+			}
+		})
 	}
 }

@@ -96,6 +96,7 @@ func (c *copier) add(key resource.Key) error {
 		secret.Data = secret.Name
 	}
 	if service, ok := object.(*resource.Service); ok {
+		service.ClientCertificate = "" // the copy of its secret is no certificate
 		if err := offline.RemoveHealthChecks(service); err != nil {
 			return err
 		}

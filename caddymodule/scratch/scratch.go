@@ -53,6 +53,9 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 	if err != nil {
 		return nil, err
 	}
+	if changes, err = adaptGuards(changes, request, test); err != nil {
+		return nil, err
+	}
 	others := &upstream{answer: test.Upstream}
 	network := offline.NewNetwork(others)
 	defer network.End()

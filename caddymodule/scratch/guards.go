@@ -1,0 +1,127 @@
+package scratch
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"net/http"
+	"regexp"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// signingKey is the name and the value of the secret that all jwt policies of a test run verify with.
+const signingKey = "signing-key-of-the-dgate-module-test-run"
+
+// adaptGuards makes the guards of a copy work without the real secrets and identity providers. The jwt policies get
+// signingKey, and the request's tokens are signed with it, so that only their claims are checked.
+func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
+	g := guards{skip: test.SkipGuards}
+	for _, c := range changes {
+		var err error
+		switch holder := c.Object.(type) {
+		case *resource.Namespace:
+			holder.Use, err = g.adapt(holder.Use)
+		case *resource.Route:
+			holder.Use, err = g.adapt(holder.Use)
+		case *resource.Service:
+			holder.Use, err = g.adapt(holder.Use)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if !g.hasJWT {
+		return changes, nil
+	}
+	for _, values := range r.Header {
+		for i, value := range values {
+			values[i] = compactJWS.ReplaceAllStringFunc(value, signAgain)
+		}
+	}
+	return append(changes, change.Change{Object: &resource.Secret{Name: signingKey, Namespace: test.Module.Namespace, Data: signingKey}}), nil
+}
+
+type guards struct {
+	skip   bool // remove them
+	hasJWT bool // a jwt policy was adapted
+}
+
+// members is a JSON object.
+type members = map[string]json.RawMessage
+
+// adapt rewrites a list of steps.
+func (g *guards) adapt(use json.RawMessage) (json.RawMessage, error) {
+	if use == nil {
+		return nil, nil
+	}
+	var steps []members
+	if err := json.Unmarshal(use, &steps); err != nil {
+		return nil, err
+	}
+	kept := []members{}
+	for _, step := range steps {
+		if g.skip && isGuard(step) {
+			continue
+		}
+		for _, policy := range []string{"jwt", "auth"} {
+			if step[policy] == nil {
+				continue
+			}
+			var err error
+			if step[policy], err = g.adaptOptions(policy, step[policy]); err != nil {
+				return nil, err
+			}
+		}
+		kept = append(kept, step)
+	}
+	return json.Marshal(kept)
+}
+
+func (g *guards) adaptOptions(policy string, data json.RawMessage) (_ json.RawMessage, err error) {
+	var options members
+	if err := json.Unmarshal(data, &options); err != nil || options == nil {
+		return data, err
+	}
+	if policy == "auth" {
+		if options["any"], err = g.adapt(options["any"]); err != nil {
+			return nil, err
+		}
+		return json.Marshal(options)
+	}
+	for _, name := range []string{"key", "jwks", "ca"} {
+		delete(options, name)
+	}
+	options["secret"], g.hasJWT = json.RawMessage(`"`+signingKey+`"`), true
+	return json.Marshal(options)
+}
+
+func isGuard(step members) bool {
+	for name, options := range step {
+		if policyinfo.TraitsOf(name, options).Guard == policyinfo.KnownGuard {
+			return true
+		}
+	}
+	return false
+}
+
+// compactJWS matches a token and captures its payload. "eyJ" is how base64 encodes the start of a JSON object.
+var compactJWS = regexp.MustCompile(`eyJ[\w-]+\.([\w-]+)\.[\w-]*`)
+
+// signAgain returns a token with the same claims, signed with signingKey. A malformed one is left for the policy to reject.
+func signAgain(token string) string {
+	claims, err := base64.RawURLEncoding.DecodeString(compactJWS.FindStringSubmatch(token)[1])
+	if err != nil {
+		return token
+	}
+	signed, err := jwt.Sign(claims, []byte(signingKey), jose.HS256)
+	if err != nil {
+		return token
+	}
+	return signed
+}
