@@ -18,14 +18,16 @@ type kind struct {
 }
 
 type field struct {
-	Name     string `json:"name"`
-	Type     string `json:"type"`
-	Required bool   `json:"required,omitempty"`
-	Default  string `json:"default,omitempty"`
-	Help     string `json:"help"`
-	Quiet    bool   `json:"quiet,omitempty"`
-	Secret   bool   `json:"secret,omitempty"`
-	Refers   string `json:"refers,omitempty"` // to resources of this kind
+	Name     string   `json:"name"`
+	Type     string   `json:"type"`
+	Required bool     `json:"required,omitempty"`
+	Default  string   `json:"default,omitempty"`
+	Help     string   `json:"help"`
+	Label    string   `json:"label,omitempty"`
+	Choices  []string `json:"choices,omitempty"`
+	Quiet    bool     `json:"quiet,omitempty"`
+	Secret   bool     `json:"secret,omitempty"`
+	Refers   string   `json:"refers,omitempty"` // to resources of this kind
 }
 
 // registryJSON describes all kinds and policies.
@@ -35,7 +37,7 @@ func registryJSON() ([]byte, error) {
 		one := kind{Name: k.Name, Plural: k.Plural, Help: k.Help, Keys: k.KeyFields(), Routed: k.Routed}
 		refers := k.Refers()
 		for _, f := range k.Fields {
-			one.Fields = append(one.Fields, field{f.Name, f.Type, f.Required, f.Default, f.Help, f.Quiet, f.Secret, refers[f.Name]})
+			one.Fields = append(one.Fields, field{f.Name, f.Type, f.Required, f.Default, f.Help, f.Label, f.Choices, f.Quiet, f.Secret, refers[f.Name]})
 		}
 		kinds = append(kinds, one)
 	}

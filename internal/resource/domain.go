@@ -30,11 +30,11 @@ const MaxPatterns = 1000
 type Domain struct {
 	Name       string   `json:"name" dgate:"required" help:"Name of the domain."`
 	Namespace  string   `json:"namespace" dgate:"default=default" help:"Namespace whose routes serve the hosts."`
-	Patterns   []string `json:"patterns" dgate:"required" help:"Hosts: example.com, *.example.com, api.*, *shop*, * or /regular expression/. Case-insensitive."`
+	Patterns   []string `json:"patterns" dgate:"required" label:"Hosts" help:"Hosts: example.com, *.example.com, api.*, *shop*, * or /regular expression/. Case-insensitive."`
 	Priority   int      `json:"priority" help:"If several domains match a host, the highest priority wins; ties go to the name that sorts last."`
-	Cert       string   `json:"cert" dgate:"quiet" help:"Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. Matching names that it covers use it instead of an automatic certificate."`
-	PrivateKey string   `json:"key" dgate:"secret" help:"Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key."`
-	TLS        string   `json:"tls" dgate:"default=auto" help:"On-demand certificates. auto: for exact names; each: also one per name under a wildcard such as *.example.com; off: none."`
+	Cert       string   `json:"cert" dgate:"quiet" label:"Certificate" help:"Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. Matching names that it covers use it instead of an automatic certificate."`
+	PrivateKey string   `json:"key" dgate:"secret" label:"Private key" help:"Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key."`
+	TLS        string   `json:"tls" dgate:"default=auto,choices=auto|each|off" help:"On-demand certificates. auto: for exact names; each: also one per name under a wildcard such as *.example.com; off: none."`
 	Prefetch   bool     `json:"prefetch,omitempty" help:"Obtain certificates for exact names as soon as the domain is stored, instead of at the first TLS handshake."`
 	Tags       []string `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Meta       `json:"-"`

@@ -169,6 +169,10 @@ type Field struct {
 	Default string
 	// Help is one sentence for people.
 	Help string
+	// Label is what forms call the field, if that is not its name in words.
+	Label string
+	// Choices are the values that forms offer, if a string has only a few.
+	Choices []string
 	// Quiet fields are never repeated in an error, because they are large or secret.
 	Quiet bool
 	// Secret fields are quiet, encrypted at rest, and answered as [Redacted].
@@ -235,7 +239,7 @@ func kinds(ks ...Kind) []*Kind {
 	return all
 }
 
-// fieldsOf reads the tags json (name), dgate (options) and help of a resource's struct.
+// fieldsOf reads the tags json (name), dgate (options), label and help of a resource's struct.
 func fieldsOf(t reflect.Type) []Field {
 	var fields []Field
 	for _, sf := range reflect.VisibleFields(t) {
@@ -243,7 +247,7 @@ func fieldsOf(t reflect.Type) []Field {
 		if name == "" || name == "-" {
 			continue
 		}
-		f := Field{Name: name, Type: typeName(sf.Type), Help: sf.Tag.Get("help"), index: sf.Index}
+		f := Field{Name: name, Type: typeName(sf.Type), Help: sf.Tag.Get("help"), Label: sf.Tag.Get("label"), index: sf.Index}
 		f.Aliases = spellings(name, f.Type)
 		for opt := range strings.SplitSeq(sf.Tag.Get("dgate"), ",") {
 			switch key, value, _ := strings.Cut(opt, "="); key {
@@ -256,6 +260,8 @@ func fieldsOf(t reflect.Type) []Field {
 				f.Quiet, f.Secret = true, true
 			case "default":
 				f.Default = value
+			case "choices":
+				f.Choices = strings.Split(value, "|")
 			case "level":
 				var err error
 				if f.Level, err = strconv.Atoi(value); err != nil {

@@ -31,8 +31,8 @@ const MaxModuleSize = 4 << 20
 type Module struct {
 	Name      string   `json:"name" dgate:"required" help:"Name of the module; other modules import it by this name."`
 	Namespace string   `json:"namespace" dgate:"default=default" help:"Namespace of the module."`
-	Payload   []byte   `json:"payload" dgate:"required,quiet" help:"Source code, base64 in JSON; payload@=<file> on the command line."`
-	Type      string   `json:"moduleType" dgate:"default=typescript,alias=type" help:"Language: typescript or javascript."`
+	Payload   []byte   `json:"payload" dgate:"required,quiet" label:"Code" help:"Source code, base64 in JSON; payload@=<file> on the command line."`
+	Type      string   `json:"moduleType" dgate:"default=typescript,alias=type,choices=typescript|javascript" label:"Language" help:"Language: typescript or javascript."`
 	Schedule  string   `json:"schedule,omitempty" dgate:"level=6" help:"Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin."`
 	Tags      []string `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Meta      `json:"-"`

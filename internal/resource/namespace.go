@@ -25,8 +25,8 @@ type Namespace struct {
 	Name        string          `json:"name" dgate:"required" help:"Name of the namespace."`
 	Tags        []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	StrictPaths bool            `json:"strictPaths,omitempty" dgate:"level=8" help:"Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore."`
-	Errors      string          `json:"errors,omitempty" dgate:"level=12" help:"json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds."`
-	Use         json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Errors      string          `json:"errors,omitempty" dgate:"level=12,choices=json" label:"Error format" help:"json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds."`
+	Use         json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta        `json:"-"`
 }
 

@@ -35,7 +35,7 @@ type Route struct {
 	Hosts        []string        `json:"hosts,omitempty" dgate:"level=12" help:"Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace."`
 	Paths        []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*."`
 	Methods      []string        `json:"methods" dgate:"default=*" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
-	When         string          `json:"when,omitempty" dgate:"level=12" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
+	When         string          `json:"when,omitempty" dgate:"level=12" label:"Condition" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
 	PreserveHost bool            `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's."`
 	StripPath    bool            `json:"stripPath" help:"Remove the matched part of the path before proxying."`
 	Rewrite      string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
@@ -43,7 +43,7 @@ type Route struct {
 	Namespace    string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
 	Modules      []string        `json:"modules,omitempty" help:"Modules: the first is the entry whose hooks run, the others can be imported."`
 	Tags         []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
-	Use          json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Use          json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta         `json:"-"`
 }
 

@@ -32,21 +32,21 @@ type Service struct {
 	URLs               []string        `json:"urls" dgate:"required" help:"Upstreams, absolute URLs with scheme http, https, h2c, ws or wss. Several are used round robin."`
 	Namespace          string          `json:"namespace" dgate:"default=default" help:"Namespace of the service."`
 	Retries            int             `json:"retries" dgate:"default=3" help:"Number of retries. Connection errors try each URL at most once; other errors are retried for GET, HEAD and OPTIONS, and for PUT and DELETE without a body."`
-	RetryTimeout       Duration        `json:"retryTimeout" help:"Delay between attempts."`
+	RetryTimeout       Duration        `json:"retryTimeout" label:"Retry delay" help:"Delay between attempts."`
 	ConnectTimeout     Duration        `json:"connectTimeout" help:"Timeout for connecting to an upstream, and for the TLS handshake; 0 means 3s."`
 	RequestTimeout     Duration        `json:"requestTimeout" help:"Timeout for receiving the response headers, per attempt; 0 means no limit."`
 	TotalTimeout       Duration        `json:"totalTimeout,omitempty" dgate:"level=10" help:"Timeout for receiving the response headers, for all attempts together; 0 means no limit."`
 	RetryOn            []int           `json:"retryOn,omitempty" dgate:"level=10" help:"Response statuses, such as 429 and 503, after which a request of any method is sent to the next URL."`
-	Discovery          string          `json:"discovery,omitempty" dgate:"level=10" help:"dns: each address of a URL's host is an upstream; srv: each of its SRV records is."`
+	Discovery          string          `json:"discovery,omitempty" dgate:"level=10,choices=dns|srv" help:"dns: each address of a URL's host is an upstream; srv: each of its SRV records is."`
 	Credential         json.RawMessage `json:"credential,omitempty" dgate:"level=10" help:"Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header."`
 	ClientCertificate  string          `json:"clientCertificate,omitempty" dgate:"level=10" help:"Name of a secret with a certificate and its private key in PEM, for mutual TLS."`
-	TLSSkipVerify      bool            `json:"tlsSkipVerify" help:"Do not verify the certificates of https upstreams."`
-	HTTP2Only          bool            `json:"http2Only" help:"Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without."`
-	HideDGateHeaders   bool            `json:"hideDGateHeaders,omitempty" help:"Do not send X-DGate-* headers upstream."`
-	DisableQueryParams bool            `json:"disableQueryParams,omitempty" help:"Drop the client's query parameters."`
+	TLSSkipVerify      bool            `json:"tlsSkipVerify" label:"Skip TLS verification" help:"Do not verify the certificates of https upstreams."`
+	HTTP2Only          bool            `json:"http2Only" label:"HTTP/2 only" help:"Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without."`
+	HideDGateHeaders   bool            `json:"hideDGateHeaders,omitempty" label:"Hide DGate headers" help:"Do not send X-DGate-* headers upstream."`
+	DisableQueryParams bool            `json:"disableQueryParams,omitempty" label:"Drop query" help:"Drop the client's query parameters."`
 	Tags               []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Proxy              json.RawMessage `json:"proxy,omitempty" dgate:"quiet" help:"A subset of Caddy's reverse_proxy JSON: load_balancing, health_checks, transport, headers, flush_interval, request_buffers, response_buffers, stream_timeout, stream_buffer_size, stream_close_delay. Overrides the other fields."`
-	Use                json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Use                json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta               `json:"-"`
 }
 

@@ -32,7 +32,7 @@ const Everywhere = "*"
 // Token is a token of the admin API. Its fields are described by their help tags.
 type Token struct {
 	Name       string   `json:"name" dgate:"required" help:"Name of the token, recorded in the change history. Generated tokens include it: dgate_<name>_…"`
-	Role       string   `json:"role" dgate:"required" help:"Role of the token: read, write or admin."`
+	Role       string   `json:"role" dgate:"required,choices=read|write|admin" help:"Role of the token: read, write or admin."`
 	Namespaces []string `json:"namespaces" dgate:"default=*" help:"Namespaces that the role applies to, or * for all. The admin role requires *."`
 	Hash       string   `json:"hash,omitempty" help:"SHA-256 of the token, as 64 hexadecimal digits. Required unless value is given."`
 	Value      string   `json:"value,omitempty" dgate:"secret" help:"Plaintext token of at least 16 characters, instead of hash. Never stored or returned."`

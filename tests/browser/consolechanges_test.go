@@ -25,14 +25,14 @@ func consoleHistory(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".row", "changed service default/past")
 	p.see(".panel del", "http://127.0.0.1:1")
 	p.see(".panel ins", "http://127.0.0.1:2")
-	p.press(".panel button", "Undo")
-	p.see(".panel button", "Revert")
+	p.press(".panel button", "Revert …")
+	p.see(".panel .primary", "Revert")
 	p.run(`(async () => {
 		document.querySelector(".rows").scrollTop = 1e6;
 		while (!held.length) await new Promise(requestAnimationFrame);
 		return "";
 	})()`)
-	p.press(".panel button", "Revert")
+	p.press(".panel .primary", "Revert")
 	p.see(".notice", "was reverted")
 	p.run(`(held.forEach((go) => go()), "")`) // older changes arrive after the list was begun again
 	undone := p.run(`document.querySelector(".panel").dataset.shows`)

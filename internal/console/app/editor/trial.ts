@@ -81,7 +81,7 @@ export class Trial {
   /** Fills in a request that a route of the module takes. */
   private async suggest() {
     const { name, namespace } = this.module();
-    const routes = await list("route").catch(() => []);
+    const routes = await list("route", String(namespace ?? "default")).catch(() => []);
     const route = routes.find(
       (r) =>
         r.namespace === namespace &&

@@ -5,8 +5,8 @@ import { type Kind, type Resource } from "../shared/registry.ts";
 import { choice } from "../shared/view.ts";
 import { copyButton } from "./bearer.ts";
 import { saveCommand } from "./command.ts";
-import { differences, type Result } from "./difference.ts";
-import { written } from "./values.ts";
+import { differences, type Result, withDetails } from "./difference.ts";
+import { codeFile, written } from "./values.ts";
 import { resourceFile } from "./yaml.ts";
 
 /** One operation of a change: see `POST /dgate/api/v1/apply`. */
@@ -49,7 +49,7 @@ const forms = [
 /** Shows a change before it is made: what differs, as a resource file, and as the command that does the same. */
 export class Preview {
   readonly element: HTMLElement;
-  private readonly body = h("div", { class: "preview-body" });
+  private readonly body = h("div", { class: "preview-body", tabindex: 0, role: "group", "aria-label": "Preview" });
   private readonly warnings = h("div", { "aria-live": "polite" });
   private readonly copy = copyButton(() => this.body.textContent ?? "");
   private form: (typeof forms)[number][0];
@@ -84,11 +84,12 @@ export class Preview {
     result: Result | undefined,
     warnings: string[] = [],
   ) {
+    const { payload, ...fields } = written(kind, after);
     this.texts = {
-      file: resourceFile(kind.plural, written(kind, after)),
+      file: resourceFile(kind.plural, payload ? { ...fields, payloadFile: codeFile(after) } : fields),
       command: saveCommand(kind, after, result?.action === "changed" ? before : undefined),
     };
-    if (result) this.difference = h("div", {}, differences(result));
+    if (result) this.difference = h("div", {}, differences(before ? withDetails(result, before, after) : result));
     fill(this.warnings, ...warningLines(warnings));
     this.draw();
   }

@@ -1,5 +1,5 @@
 import { type Field, type Kind, nameOf, type Resource } from "../shared/registry.ts";
-import { same, written } from "./values.ts";
+import { codeFile, same, scalar, written } from "./values.ts";
 
 /** The command that does the same as saving a resource; `before` is what there is now. */
 export function saveCommand(kind: Kind, after: Resource, before?: Resource): string {
@@ -17,19 +17,19 @@ export function deleteCommand(kind: Kind, resource: Resource): string {
 }
 
 function start(kind: Kind, verb: string, resource: Resource): string[] {
-  const namespace =
-    kind.keys.length > 1 && resource.namespace && resource.namespace !== "default"
-      ? ["-n", quote(String(resource.namespace))]
-      : [];
+  // Also for "default", because the user's CLI may be configured for another namespace.
+  const namespace = kind.keys.length > 1 && resource.namespace ? ["-n", quote(String(resource.namespace))] : [];
   const inside = kind.keys.slice(1, -1).map((key) => quote(`${key}=${resource[key]}`)); // the collection of a document
-  return ["dgate-cli", ...namespace, kind.name, verb, quote(nameOf(kind, resource) || "<name>"), ...inside];
+  // A bare id such as --all or a=b would be read as a flag or a field.
+  const name = nameOf(kind, resource) || "NAME";
+  const argument = /^\w[\w.-]*$/.test(name) ? name : quote(`${kind.keys.at(-1)}=${name}`);
+  return ["dgate-cli", ...namespace, kind.name, verb, argument, ...inside];
 }
 
 /** One argument. What is large or secret is read from a file, which keeps it out of the history of the shell. */
 function pair(field: Field, value: unknown, resource: Resource): string {
   if (value === undefined) return field.name + reset(field);
-  if (field.type === "bytes")
-    return quote(`${field.name}@=${resource.name}.${resource.moduleType === "javascript" ? "js" : "ts"}`);
+  if (field.type === "bytes") return quote(`${field.name}@=${codeFile(resource)}`);
   if (field.secret) return `${field.name}@=${field.name}.txt`;
   if (field.type === "json") return quote(`${field.name}:=${JSON.stringify(value)}`);
   if (Array.isArray(value))
@@ -41,7 +41,7 @@ function pair(field: Field, value: unknown, resource: Resource): string {
   return quote(
     field.type === "string" || field.type === "duration" || field.type === "time"
       ? `${field.name}=${value}`
-      : `${field.name}:=${value}`,
+      : `${field.name}:=${scalar(value)}`,
   );
 }
 

@@ -1,4 +1,5 @@
-import { duration } from "../shared/format.ts";
+import { date, duration } from "../shared/format.ts";
+import { isExact } from "../shared/json.ts";
 import type { Field, Kind, Resource } from "../shared/registry.ts";
 
 /** What the server answers in place of a secret; sent back, it keeps the stored value. */
@@ -7,29 +8,47 @@ export const redacted = "**redacted**";
 /** A value in a table. */
 export function cell(field: Field, value: unknown): string {
   if (value === undefined || value === null) return "";
-  if (field.type === "duration") return duration(Number(value));
+  if (field.type === "json") return JSON.stringify(value);
+  if (field.type === "time") return date(String(value));
   if (typeof value === "boolean") return value ? "yes" : "no";
-  if (Array.isArray(value)) return value.join(", ");
-  return typeof value === "object" ? JSON.stringify(value) : String(value);
+  return Array.isArray(value) ? value.join(", ") : scalar(readable(field, value));
+}
+
+/** A string as it is, and a number with all its digits. */
+export function scalar(value: unknown): string {
+  return typeof value === "string" ? value : (JSON.stringify(value) ?? "");
+}
+
+/** Turns a duration in nanoseconds into a string such as "5s". Other values stay as they are. */
+export function readable(field: Pick<Field, "type"> | undefined, value: unknown): unknown {
+  if (field?.type !== "duration") return value;
+  if (isExact(value)) return `${scalar(value)}ns`;
+  if (typeof value !== "number") return value;
+  return Number.isSafeInteger(value) || value % 1e9 === 0 ? duration(value) : `${value}ns`;
 }
 
 /** A resource as people write it: durations as texts, and nothing that is as it would be anyway. */
 export function written(kind: Kind, resource: Resource): Resource {
   const out: Resource = {};
   for (const field of kind.fields) {
-    let value = resource[field.name];
-    if (field.type === "duration" && typeof value === "number") value = duration(value);
+    const value = readable(field, resource[field.name]);
     if (!isDefault(field, value)) out[field.name] = value;
   }
   return out;
 }
 
 function isDefault(field: Field, value: unknown): boolean {
+  if (field.type === "json") return value === undefined || (value === null && !field.required);
   if (value === undefined || value === null || value === "" || (Array.isArray(value) && !value.length))
     return true;
   if (field.required) return false;
-  if (field.default) return String(value) === field.default;
+  if (field.default) return [value].flat().map(scalar).join() === field.default;
   return value === false || value === 0 || value === "0s";
+}
+
+/** The name of the file that commands and resource files read a module's code from. */
+export function codeFile(module: Resource): string {
+  return `${module.name ?? "module"}.${module.moduleType === "javascript" ? "js" : "ts"}`;
 }
 
 /** The text that base64 of UTF-8 stands for. */

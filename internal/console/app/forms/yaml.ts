@@ -1,4 +1,4 @@
-import { isExact } from "../shared/json.ts";
+import { isExact, isObject } from "../shared/json.ts";
 
 /** Words that YAML takes for something else than a text, and what looks like a number or a date. */
 const special = /^(true|false|yes|no|on|off|y|n|null|~|[-+.]?\d[\d_.:a-fox+-]*(t.*)?|[-+]?\.(inf|nan))$/i;
@@ -11,14 +11,14 @@ const width = 54;
 /** Writes what follows a key or a dash: a value on the same line if it is short, or lines that are indented. */
 function yaml(value: unknown, indent: string): string {
   const short = flow(value),
-    objects = Array.isArray(value) && value.some((item) => typeof item === "object");
-  if (typeof value !== "object" || value === null || (short.length + indent.length <= width && !objects))
+    objects = Array.isArray(value) && value.some((item) => isObject(item) || Array.isArray(item));
+  if (typeof value !== "object" || value === null || isExact(value) || (short.length + indent.length <= width && !objects))
     return " " + short;
   if (!Array.isArray(value)) return members(value, indent);
   return value
     .map(
       (item) =>
-        `\n${indent}-${item && typeof item === "object" && !Array.isArray(item) ? members(item, indent + "  ").replace(/^\n */, " ") : yaml(item, indent + "  ")}`,
+        `\n${indent}-${isObject(item) && Object.keys(item).length ? members(item, indent + "  ").replace(/^\n */, " ") : yaml(item, indent + "  ")}`,
     )
     .join("");
 }

@@ -1,5 +1,6 @@
 import { ApiError, data } from "./api.ts";
 import { type Kind, kinds } from "./registry.ts";
+import { scope } from "./scope.ts";
 
 /** What whoever uses the console may do. */
 export interface Access {
@@ -39,5 +40,6 @@ export function listed(): Kind[] {
 
 /** The namespace that new resources get. */
 export function home(): string {
+  if (scope()) return scope();
   return isEverywhere() || access.namespaces.includes("default") ? "default" : access.namespaces[0]!;
 }

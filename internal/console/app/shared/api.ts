@@ -1,5 +1,5 @@
+import { probe } from "./connection.ts";
 import { parse } from "./json.ts";
-import type { Resource } from "./registry.ts";
 
 /** A mistake in a field, as the server reports it. */
 export interface FieldError {
@@ -19,6 +19,11 @@ export class ApiError extends Error {
     this.status = status;
     this.code = code;
     this.fields = fields;
+  }
+
+  /** Whether the same request may succeed later. */
+  get temporary(): boolean {
+    return this.status === 0 || this.status === 429 || this.status >= 500;
   }
 }
 
@@ -51,14 +56,19 @@ export async function request(path: string, options: Options = {}): Promise<Resp
       body: options.body === undefined ? null : JSON.stringify(options.body),
       signal: options.signal ?? null,
       cache: "no-store",
-    }).catch((e: Error) =>
-      Promise.reject(e.name === "AbortError" ? e : new ApiError(0, "The server is not responding.")),
-    );
+    }).catch(unreachable);
     if (response.ok) return response;
+    if (response.status >= 500) void probe();
     if (response.status !== 401 || !response.headers.get("WWW-Authenticate")?.startsWith("Bearer"))
       throw await failure(response);
     if (sessionStorage.getItem(tokenKey) === token) await renewToken(token !== null);
   }
+}
+
+function unreachable(e: Error): never {
+  if (e.name === "AbortError") throw e;
+  void probe();
+  throw new ApiError(0, "The server is not responding.");
 }
 
 /** Asks for a token once, however many requests need it. */
@@ -84,15 +94,20 @@ export async function data<T>(path: string, options?: Options): Promise<T> {
   return (await (await request(path, options)).json()).data as T;
 }
 
-/** The `data` of the response to a change, together with its warnings. */
-export async function withWarnings<T>(path: string, options: Options): Promise<T & { warnings: string[] }> {
-  const body = await (await request(path, options)).json();
-  return { ...body.data, warnings: body.warnings ?? [] };
+/** Like `data`, for responses with users' JSON, whose numbers must not be rounded. */
+export async function exactData<T>(path: string): Promise<T> {
+  return (await exactBody<T>(path)).data;
 }
 
-/** The resource at a path, to be changed and sent back. */
-export async function resourceAt(path: string): Promise<Resource> {
-  return (parse(await (await request(path)).text()) as { data: Resource }).data;
+async function exactBody<T>(path: string, options?: Options) {
+  const text = await (await request(path, options)).text().catch(unreachable);
+  return parse(text) as { data: T; warnings?: string[] };
+}
+
+/** The `data` of the response to a change, together with its warnings. */
+export async function withWarnings<T>(path: string, options: Options): Promise<T & { warnings: string[] }> {
+  const body = await exactBody<T>(path, options);
+  return { ...body.data, warnings: body.warnings ?? [] };
 }
 
 /** The path of an endpoint below `api/v1`. */

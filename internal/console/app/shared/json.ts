@@ -1,4 +1,4 @@
-/** What browsers have of late, and the types of the language not yet: numbers with the text that they are from. */
+/** Access to the source text of JSON numbers, which TypeScript's library does not declare yet. */
 interface Exact {
   parse(
     text: string,
@@ -10,7 +10,10 @@ interface Exact {
 
 const exact = JSON as unknown as Exact;
 
-/** Reads JSON that is written again: a number that a script would round stays as it is. */
+/**
+ * Parses JSON. A number that would not be written back as it was, such as a 64-bit integer, becomes an object that
+ * JSON.stringify turns into the original digits.
+ */
 export function parse(text: string): unknown {
   return exact.parse(text, (_, value, context) =>
     typeof value === "number" && context?.source && exact.rawJSON && context.source !== String(value)
@@ -22,4 +25,21 @@ export function parse(text: string): unknown {
 /** Whether a value is such a number. */
 export function isExact(value: unknown): boolean {
   return exact.isRawJSON?.(value) ?? false;
+}
+
+/** Whether a value is a number of either kind. */
+export function isNumber(value: unknown): boolean {
+  return typeof value === "number" || isExact(value);
+}
+
+/** Whether a value is a JSON object. */
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !isExact(value);
+}
+
+/** Whether parse may have rounded an integer in a value, as it does in browsers without JSON.rawJSON. */
+export function isRounded(value: unknown): boolean {
+  if (exact.rawJSON) return false;
+  if (typeof value === "number") return Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  return typeof value === "object" && value !== null && Object.values(value).some(isRounded);
 }

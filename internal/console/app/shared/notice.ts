@@ -26,6 +26,7 @@ function show(text: string, kind: string, time: number, warnings: string[] = [])
     h("div", {}, text, ...warningLines(warnings)),
     button("Close", () => notice.remove(), { class: "quiet" }),
   );
-  place.replaceChildren(notice);
+  // Unread warnings stay, but not so many that they cover the page.
+  place.replaceChildren(...[...place.children].filter((old) => old.querySelector(".warn")).slice(-2), notice);
   if (time) setTimeout(() => notice.remove(), time);
 }

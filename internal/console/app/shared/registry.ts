@@ -7,6 +7,9 @@ export interface Field {
   required?: boolean;
   default?: string;
   help: string;
+  /** What forms call it, if that is not its name in words. */
+  label?: string;
+  choices?: string[];
   quiet?: boolean;
   secret?: boolean;
   /** The kind of resource that it names. */
@@ -73,4 +76,13 @@ export function nameOf(kind: Kind, resource: Resource): string {
 /** A word with a capital. */
 export function title(word: string): string {
   return word.charAt(0).toUpperCase() + word.slice(1);
+}
+
+/** What forms and tables call a field or an option: "Connect timeout" for connectTimeout, "Max age" for max_age. */
+export function labelOf({ name, label }: { name: string; label?: string }): string {
+  if (label) return label;
+  const words = name.replaceAll(/[A-Z]/g, " $&").replaceAll("_", " ").toLowerCase();
+  return title(
+    words.replaceAll(/\b(ca|id|ip|json|jwks|pkce|tls|ttl|uri|url)(s?)\b/g, (_, word: string, s: string) => word.toUpperCase() + s),
+  );
 }

@@ -1,21 +1,23 @@
-import { type ApiError, api, data } from "./api.ts";
+import { type ApiError, api, exactData } from "./api.ts";
 import { listed } from "./access.ts";
 import { type Kind, kindOf, nameOf, type Resource } from "./registry.ts";
+import { scope } from "./scope.ts";
+import { stepsOf } from "./use.ts";
 
 /** Names with numbers in their order: r2 comes before r10. */
 const order = new Intl.Collator("en", { numeric: true });
 
-/** The resources of a kind in all namespaces, by name. */
-export async function list(of: Kind | string): Promise<Resource[]> {
+/** The resources of a kind in a namespace, or in all for "*", sorted by name. */
+export async function list(of: Kind | string, namespace = scope() || "*"): Promise<Resource[]> {
   const kind = typeof of === "string" ? kindOf(of)! : of;
-  const all = await data<Resource[]>(`${api(kind.name)}?namespace=*`);
+  const all = await exactData<Resource[]>(`${api(kind.name)}?namespace=${kind.keys.length > 1 ? encodeURIComponent(namespace) : "*"}`);
   return all.sort((a, b) => order.compare(nameOf(kind, a), nameOf(kind, b)));
 }
 
 /** All resources but documents, kind by kind, as far as whoever asks may see them. */
 export function everything(): { kind: Kind; resources: Promise<Resource[]> }[] {
   const hidden = (e: ApiError) => (e.status === 403 ? [] : Promise.reject(e));
-  return listed().map((kind) => ({ kind, resources: list(kind).catch(hidden) }));
+  return listed().map((kind) => ({ kind, resources: list(kind, "*").catch(hidden) }));
 }
 
 /** How many documents are read at once. */
@@ -23,7 +25,7 @@ export const pageSize = 200;
 
 /** Some documents of a collection, by id. */
 export function documents(path: string[], offset: number): Promise<Resource[]> {
-  return data<Resource[]>(`${api("document", ...path)}?limit=${pageSize}&offset=${offset}`);
+  return exactData<Resource[]>(`${api("document", ...path)}?limit=${pageSize}&offset=${offset}`);
 }
 
 /** A resource that needs another one. */
@@ -34,20 +36,28 @@ export interface Dependent {
 
 /** What names a resource, and what names that, so that it comes before what it needs. */
 export async function dependents(kind: Kind, resource: Resource): Promise<Dependent[]> {
-  const all = await Promise.all(
-    everything().map(async ({ kind, resources }) => ({ kind, list: await resources })),
-  );
-  const found: Dependent[] = [];
-  const visit = (of: Kind, target: Resource) => {
-    for (const { kind, list } of all) {
-      for (const resource of list) {
-        if (found.some((d) => d.resource === resource) || !names(kind, resource, of, target)) continue;
-        visit(kind, resource);
-        found.push({ kind, resource });
+  if (kind.name === "token") return [];
+  const users = new Map<string, Dependent[]>();
+  const scoped = listed().filter((k) => k.keys.length > 1);
+  const lists = await Promise.all(scoped.map((k) => list(k, String(resource.namespace ?? resource.name))));
+  for (const [i, kind] of scoped.entries()) {
+    for (const resource of lists[i]!) {
+      const user = { kind, resource };
+      for (const target of references(kind, resource)) {
+        if (!users.has(target)) users.set(target, []);
+        users.get(target)!.push(user);
       }
     }
+  }
+  const found = new Set<Dependent>();
+  const visit = (target: Dependent) => {
+    for (const user of users.get(`${target.kind.name}/${target.resource.name}`) ?? []) {
+      if (found.has(user)) continue;
+      visit(user);
+      found.add(user);
+    }
   };
-  visit(kind, resource);
+  visit({ kind, resource });
   const collections = [...found, { kind, resource }].filter((d) => d.kind.name === "collection");
   const contents = await Promise.all(collections.map((d) => documentsOf(d.resource)));
   return [...contents.flat(), ...found];
@@ -72,15 +82,10 @@ async function documentsOf(collection: Resource): Promise<Dependent[]> {
   return all.map((resource) => ({ kind, resource }));
 }
 
-function names(kind: Kind, resource: Resource, of: Kind, target: Resource): boolean {
-  if (of.name !== "namespace" && resource.namespace !== target.namespace) return false;
-  const name = nameOf(of, target);
-  if (
-    of.name === "module" &&
-    (resource.use as { module?: string }[] | undefined)?.some((step) => step.module === name)
-  )
-    return true;
-  return kind.fields.some(
-    (field) => field.refers === of.name && [resource[field.name]].flat().includes(name),
+/** The resources that a resource names, each as "kind/name". */
+export function references(kind: Kind, resource: Resource): string[] {
+  const inFields = kind.fields.flatMap((field) =>
+    field.refers ? [resource[field.name] ?? []].flat().map((name) => `${field.refers}/${name}`) : [],
   );
+  return [...inFields, ...stepsOf(resource).flatMap((step) => (step.module ? [`module/${step.module}`] : []))];
 }

@@ -1,5 +1,5 @@
 import { mayWrite } from "../shared/access.ts";
-import { ApiError, api, data, type FieldError, resourceAt } from "../shared/api.ts";
+import { ApiError, api, data, type FieldError, exactData } from "../shared/api.ts";
 import { button, fill, h, href, link } from "../shared/dom.ts";
 import { ago } from "../shared/format.ts";
 import { tell } from "../shared/notice.ts";
@@ -154,7 +154,7 @@ export class Editor {
   }
 
   private async load() {
-    this.edit(await resourceAt(api(this.kind.name, ...keyOf(this.kind, this.stored))));
+    this.edit(await exactData(api(this.kind.name, ...keyOf(this.kind, this.stored))));
   }
 
   /** Tries the change on live requests. */

@@ -1,5 +1,5 @@
 import { home } from "../shared/access.ts";
-import { api, resourceAt } from "../shared/api.ts";
+import { api, exactData } from "../shared/api.ts";
 import { fill, h } from "../shared/dom.ts";
 import type { Kind, Resource } from "../shared/registry.ts";
 import { empty, head, type View } from "../shared/view.ts";
@@ -21,6 +21,6 @@ export function resource(kind: Kind, path: string[]): View {
     edit({ ...(kind.keys.length > 1 && { namespace }), ...(collection && { collection }) });
     return { ...view, title: `New ${kind.name}` };
   }
-  resourceAt(api(kind.name, ...path)).then(edit, (e: Error) => fill(element, head(name), empty(e.message)));
+  exactData<Resource>(api(kind.name, ...path)).then(edit, (e: Error) => fill(element, head(name), empty(e.message)));
   return { ...view, title: name };
 }
