@@ -115,6 +115,8 @@ type Status struct {
 	Secrets string `json:"secrets,omitempty"`
 	// Rebuilt says why the node had to rebuild its data when it started, empty if it had not.
 	Rebuilt string `json:"rebuilt,omitempty"`
+	// Backup describes this node's scheduled backups, if it has any.
+	Backup *BackupStatus `json:"backup,omitempty"`
 	// Members are the nodes of the cluster; only the status of the cluster has them.
 	Members []Member `json:"members"`
 	// Services are this node's problems with the secrets, the discovery and the upstreams of services.

@@ -12,6 +12,30 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
 )
 
+// BackupStatus describes the scheduled backups of a node.
+type BackupStatus struct {
+	// Dir is their directory on the node.
+	Dir string `json:"dir"`
+	// File is the path of the newest verified backup, if there is one.
+	File string `json:"file,omitempty"`
+	// Time is when that backup began.
+	Time time.Time `json:"time,omitzero"`
+	// Error says why the backup that is due has failed or must wait.
+	Error string `json:"error,omitempty"`
+}
+
+// warning describes a failure, or is empty.
+func (s *BackupStatus) warning() string {
+	if s == nil || s.Error == "" {
+		return ""
+	}
+	last := "there is no backup yet"
+	if s.File != "" {
+		last = "the last good one is from " + s.Time.Format(time.RFC3339)
+	}
+	return fmt.Sprintf("this node's scheduled backups to %s are failing, and %s: %s", s.Dir, last, s.Error)
+}
+
 // maxBackup bounds what is taken as a backup, in bytes.
 const maxBackup = 64 << 30
 

@@ -47,6 +47,9 @@ func next(s Status) []string {
 	if s.Table.Policies != "" {
 		add("this node responds with 503 on routes whose policy failed to load: %s", s.Table.Policies)
 	}
+	if warning := s.Backup.warning(); warning != "" {
+		add("%s", warning)
+	}
 	if len(todo) > 0 && (s.Superseded || s.Removed || s.Joining != "") {
 		return todo // what it knows of the others is old
 	}

@@ -102,7 +102,7 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 		Term: s.Term, Index: s.LastIndex, Applied: s.Applied, Hash: s.Hash, FaultTolerance: s.FaultTolerance,
 		Table: adminext.TableStatus{Index: index}, Storage: cmp.Or(s.StorageFailed, "ok"),
 		Joining: s.Joining, Removed: s.Removed, Superseded: s.Superseded, Elsewhere: s.Elsewhere, Apart: s.Apart, Diverged: s.Diverged, Halted: s.Halted,
-		Secrets: a.node.Keys.Locked(), Rebuilt: s.Rebuilt,
+		Secrets: a.node.Keys.Locked(), Rebuilt: s.Rebuilt, Backup: a.backupStatus(),
 		Clustered: a.cluster != nil && (a.cluster.Secret != nil || a.cluster.Files != nil),
 	}
 	if s.Edge {

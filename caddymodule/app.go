@@ -98,6 +98,9 @@ type App struct {
 	// cluster port.
 	Cluster *cluster.Cluster `json:"cluster,omitempty"`
 
+	// Scheduled backups to a directory. Default: none.
+	Backup *Backup `json:"backup,omitempty"`
+
 	// Resource limits for modules.
 	Limits *Limits `json:"limits,omitempty"`
 
@@ -198,6 +201,9 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 	a.config.Settings = a.settings()
+	if a.config.Backup, err = a.backupOptions(); err != nil {
+		return err
+	}
 	if err = a.node.Prepare(a.config); err != nil || !node.IsTrial() {
 		return err
 	}

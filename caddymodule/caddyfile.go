@@ -52,6 +52,10 @@ var addsUp = []string{"allowed_domains", "resources", "global_headers", "tags", 
 //	    cluster {
 //	        …             as in [cluster.Unmarshal]
 //	    }
+//	    backup <dir> {
+//	        interval <duration>
+//	        keep     <count>
+//	    }
 //	    limits {
 //	        cpu     <duration>
 //	        timeout <duration>
@@ -119,6 +123,8 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			a.EncryptionKey = append(a.EncryptionKey, keys...)
 		case "cluster":
 			a.Cluster, err = cluster.Unmarshal(d)
+		case "backup":
+			a.Backup, err = unmarshalBackup(d)
 		case "limits":
 			if d.NextArg() {
 				return d.ArgErr()
@@ -127,7 +133,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		case "certificates":
 			a.Certificates, err = certs.Unmarshal(d)
 		default:
-			return d.Errf("unrecognized dgate option %q; available: data_dir, storage, default_namespace, allowed_domains, resources, global_headers, tags, env, directives, encryption_key, cluster, limits and certificates", option)
+			return d.Errf("unrecognized dgate option %q; available: data_dir, storage, default_namespace, allowed_domains, resources, global_headers, tags, env, resolvers, directives, encryption_key, cluster, backup, limits and certificates", option)
 		}
 		if err != nil {
 			return err

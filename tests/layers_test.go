@@ -20,7 +20,7 @@ var layers = [][]string{
 	{"internal/change/rehearsal"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt"},
 	{"internal/console", "internal/gateway/audit", "internal/gateway/explain", "internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest", "internal/cli/openapi", "internal/state"},
-	{"internal/js/host", "internal/cli/kong", "internal/change", "internal/keyring"},
+	{"internal/backup", "internal/js/host", "internal/cli/kong", "internal/change", "internal/keyring"},
 	{"internal/hook", "internal/cli/adminclient", "internal/change/history", "internal/moduledata"},
 	{"internal/gateway", "internal/cli"},
 	{"raftstorage/internal/disk", "raftstorage/internal/lock", "raftstorage/internal/wire"},

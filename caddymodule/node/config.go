@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
+	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/keyring"
@@ -35,6 +36,8 @@ type Settings struct {
 	KEKs []*keyring.KEK
 	// Certificates are limits, or nil for the defaults.
 	Certificates *certs.Certificates
+	// Backup schedules backups, unless it is the zero value.
+	Backup backup.Options
 	// Cluster is nil for a node on its own.
 	Cluster *raftstorage.Cluster
 }
@@ -75,6 +78,7 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 	if event.Name() == "started" {
 		c.began.Store(true)
+		c.node.Backups.Configure(c.Backup) // not before: a configuration that fails must not delete backups
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
 		go c.node.goodbye() // meanwhile Caddy waits for its requests, for as long as they take
@@ -139,6 +143,7 @@ func (n *Node) Unconfigure(c *Config) {
 	if err := n.Use(&rest[len(rest)-1].Settings); err != nil {
 		c.Logger.Error("failed to restore the cluster settings after a failed config load", zap.Error(err))
 	}
+	n.Backups.Configure(rest[len(rest)-1].Backup)
 	n.Certs.Wake()
 	if n.Open() { // its keys may encrypt what the one before has to read after a restart
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,28 +13,35 @@ import (
 // KeyOf is the key of what is kept in a directory, as an option names it: with placeholders, or "" for
 // the usual one.
 func KeyOf(dir string) (Key, error) {
-	dir, err := caddy.NewReplacer().ReplaceOrErr(dir, true, true)
-	if err != nil {
-		return Key{}, fmt.Errorf("data_dir: %w", err)
-	}
 	if dir == "" {
-		dir = filepath.Join(caddy.AppDataDir(), "dgate")
+		dir, err := filepath.Abs(filepath.Join(caddy.AppDataDir(), "dgate"))
+		return Key{Dir: dir}, errors.Join(err, checkShellWords("data_dir", dir))
 	}
-	if dir, err = filepath.Abs(dir); err != nil {
-		return Key{}, fmt.Errorf("data_dir: %w", err)
+	dir, err := Directory("data_dir", dir)
+	return Key{Dir: dir}, err
+}
+
+// Directory expands the placeholders in an option's directory, and makes it absolute.
+func Directory(option, dir string) (string, error) {
+	dir, err := caddy.NewReplacer().ReplaceOrErr(dir, true, true)
+	if err == nil {
+		dir, err = filepath.Abs(dir)
 	}
-	return Key{Dir: dir}, checkShellWords(dir)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", option, err)
+	}
+	return dir, checkShellWords(option, dir)
 }
 
 // checkShellWords refuses what a shell would replace in the path of a directory, and Caddy does not.
 // A directory of that name that is there already has data.
-func checkShellWords(dir string) error {
+func checkShellWords(option, dir string) error {
 	for word := range strings.SplitSeq(dir, string(filepath.Separator)) {
 		if word != "~" && !strings.HasPrefix(word, "$") {
 			continue
 		}
 		if _, err := os.Stat(dir); err != nil {
-			return fmt.Errorf("data_dir: %s is not expanded, so %s would be used literally; write {env.HOME} or an absolute path", word, dir)
+			return fmt.Errorf("%s: %s is not expanded, so %s would be used literally; write {env.HOME} or an absolute path", option, word, dir)
 		}
 	}
 	return nil

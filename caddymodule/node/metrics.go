@@ -20,6 +20,7 @@ type metrics struct {
 	descs    descs                // of what follows, and of store
 	store    storeMetrics
 	canaries canaryMetrics
+	backups  backupMetrics
 	failures *prometheus.CounterVec // of scripts
 
 	requests, request          *prometheus.Desc
@@ -78,6 +79,7 @@ func newMetrics(n *Node) *metrics {
 	m.limits = d.add("rate_limit_counters", "Number of rate limit counters in memory.", "pool")
 	m.evictions = d.add("rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool")
 	m.store, m.canaries = newStoreMetrics(d), newCanaryMetrics(d)
+	m.backups = newBackupMetrics(d)
 	m.registry.MustRegister(m)
 	return m
 }
@@ -152,6 +154,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		collectDurations(out, m.build, g.Builds())
 		out <- gauge(m.built, truth(problem == nil))
 		m.node.Certs.Collect(out)
+		m.backups.collect(out, m.node.Backups.Status())
 		m.store.collect(out, m.node.Store)
 		m.canaries.collect(out, g.Table())
 	}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
 	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
@@ -65,6 +66,8 @@ type Node struct {
 	PolicyValues sync.Map
 	// Stats reports the statistics of all nodes.
 	Stats *traffic.Reporter
+	// Backups writes the scheduled backups.
+	Backups *backup.Scheduler
 	// Ready is closed when there is a table to route by.
 	Ready chan struct{}
 
@@ -126,6 +129,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Stats = &traffic.Reporter{Recorder: n.Gateway.Traffic, Cluster: others{n.Store, statsSubject}, Node: &alerts{node: n, scans: map[string]quotaScan{}}}
 	n.Gateway.Dry = func() *gateway.Gateway { return n.dryGateway(cache) }
 	n.Storage = newStorage(n)
+	n.Backups = backup.New(backupSource{n.Store}, n.logger)
 	n.Certs = certs.New(certs.Node{Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Config: func() *certs.Config {
 		if c := n.config(); c != nil {
 			return c.Certs
@@ -285,6 +289,7 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	n.unlocking.Go(func() { n.Keys.Watch(following, n.unlocked) })
 	n.unlocking.Go(func() { followPurges(following) })
 	n.startSchedules(following)
+	n.unlocking.Go(func() { n.Backups.Run(following) })
 	n.unlocking.Go(func() { n.followCandidates(following) })
 	go n.announceAll(following, n.Store.DB().Subscribe(n.Gateway.Table().Index))
 	n.Certs.Start(following)

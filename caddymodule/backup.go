@@ -1,0 +1,108 @@
+package caddymodule
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+
+	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/caddymodule/node"
+	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/internal/backup"
+)
+
+// Backup schedules backups of this node's store.
+type Backup struct {
+	// Directory for the backups; it is created if necessary. Nodes may share one, and other files in it are
+	// left alone. Placeholders such as `{env.BACKUP_DIR}` are allowed. Required.
+	Dir string `json:"dir,omitempty"`
+
+	// Time between two backups, at least one second. Default: `24h`.
+	Interval caddy.Duration `json:"interval,omitempty"`
+
+	// Number of this node's backups to keep. Default: 7.
+	Keep int `json:"keep,omitempty"`
+}
+
+// The defaults of [Backup].
+const (
+	defaultBackupInterval = 24 * time.Hour
+	defaultBackupKeep     = 7
+)
+
+// backupOptions validates the option backup.
+func (a *App) backupOptions() (backup.Options, error) {
+	b := a.Backup
+	if b == nil {
+		return backup.Options{}, nil
+	}
+	options := backup.Options{Interval: cmp.Or(time.Duration(b.Interval), defaultBackupInterval), Keep: cmp.Or(b.Keep, defaultBackupKeep)}
+	var errs [4]error
+	if b.Dir == "" {
+		errs[0] = errors.New("backup: dir is required")
+	} else {
+		options.Dir, errs[0] = node.Directory("backup", b.Dir)
+	}
+	if options.Interval < time.Second {
+		errs[1] = fmt.Errorf("backup: interval must be at least 1s, not %v", options.Interval)
+	}
+	if options.Keep < 1 {
+		errs[2] = fmt.Errorf("backup: keep must be at least 1, not %d", options.Keep)
+	}
+	if a.Storage == memory {
+		errs[3] = errors.New("backup needs persistent storage: remove one of the options backup and storage")
+	}
+	return options, errors.Join(errs[:]...)
+}
+
+// unmarshalBackup reads the option backup.
+func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
+	b := new(Backup)
+	if !d.AllArgs(&b.Dir) || b.Dir == "" {
+		return nil, d.Err("backup takes one directory, and an optional block with interval and keep")
+	}
+	b.Dir = handlers.Beside(d, b.Dir)
+	var once handlers.Once
+	for nesting := d.Nesting(); d.NextBlock(nesting); {
+		option, value := d.Val(), ""
+		if option != "interval" && option != "keep" {
+			return nil, d.Errf("unrecognized backup option %q; available: interval and keep", option)
+		}
+		if err := once.Check(d); err != nil {
+			return nil, err
+		}
+		if !d.AllArgs(&value) {
+			return nil, d.ArgErr()
+		}
+		if option == "keep" {
+			keep, err := strconv.Atoi(value)
+			if b.Keep = keep; err != nil || keep < 1 {
+				return nil, d.Errf("backup: keep must be a number of files, at least 1, not %q", value)
+			}
+			continue
+		}
+		interval, err := caddy.ParseDuration(value)
+		if b.Interval = caddy.Duration(interval); err != nil || interval < time.Second {
+			return nil, d.Errf("backup: interval must be a duration such as 6h or 1d, at least 1s, not %q", value)
+		}
+	}
+	return b, nil
+}
+
+// backupStatus returns nil if backups are not scheduled.
+func (a *App) backupStatus() *adminext.BackupStatus {
+	s := a.node.Backups.Status()
+	if s.Dir == "" {
+		return nil
+	}
+	status := &adminext.BackupStatus{Dir: s.Dir, File: s.Last.Path, Time: s.Last.Time}
+	if s.Problem != nil {
+		status.Error = s.Problem.Error()
+	}
+	return status
+}

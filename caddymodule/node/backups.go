@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dgate-io/caddy-dgate/internal/backup"
+	"github.com/dgate-io/caddy-dgate/raftstorage"
+)
+
+// backupSource is the store for scheduled backups.
+type backupSource struct{ *raftstorage.Node }
+
+// Ready implements [backup.Source]. A node that gets no more changes would report fresh backups of old data.
+func (s backupSource) Ready(ctx context.Context) error {
+	if _, err := s.CaughtUp(ctx); err != nil {
+		return err
+	}
+	if status := s.Status(); status.Removed || status.Superseded || status.Halted != "" || status.Diverged != "" {
+		return errors.New("this node does not follow its cluster")
+	}
+	return nil
+}
+
+// Backup implements [backup.Source].
+func (s backupSource) Backup(ctx context.Context, w io.Writer) error {
+	_, err := s.Node.Backup(ctx, w)
+	return err
+}
+
+// backupMetrics describe the scheduled backups.
+type backupMetrics struct{ last, interval, size, failures *prometheus.Desc }
+
+func newBackupMetrics(d *descs) backupMetrics {
+	return backupMetrics{
+		last:     d.add("backup_last_success_timestamp_seconds", "When this node's newest verified backup began, 0 if there is none."),
+		interval: d.add("backup_interval_seconds", "Configured time between two backups."),
+		size:     d.add("backup_size_bytes", "Size of this node's newest verified backup."),
+		failures: d.add("backup_failures_total", "Scheduled backups that failed."),
+	}
+}
+
+func (m backupMetrics) collect(out chan<- prometheus.Metric, status backup.Status) {
+	if status.Dir == "" {
+		return
+	}
+	out <- gauge(m.last, float64(max(status.Last.Time.Unix(), 0)))
+	out <- gauge(m.interval, status.Interval.Seconds())
+	out <- gauge(m.size, float64(status.Last.Size))
+	out <- counter(m.failures, status.Failures)
+}

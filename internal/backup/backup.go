@@ -1,0 +1,148 @@
+// Package backup writes backups to a directory on a schedule, and deletes old ones. The time of the newest file
+// decides when the next one is due, so restarts and reloads neither add nor postpone backups.
+package backup
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+const (
+	// longestPause bounds the delay of a retry, and of noticing that the clock was set.
+	longestPause = time.Minute
+	// readyPause is how often a source that is not ready is asked again.
+	readyPause = time.Second
+)
+
+// Options configure the backups. The zero value disables them.
+type Options struct {
+	// Dir is an absolute path.
+	Dir string
+	// Interval is the time between two backups, at least a second.
+	Interval time.Duration
+	// Keep is how many files of this node remain, at least one.
+	Keep int
+}
+
+// Source is the store of a node.
+type Source interface {
+	// ID identifies the node's data directory.
+	ID() string
+	// Ready returns an error while a backup would not have the cluster's data.
+	Ready(ctx context.Context) error
+	// Backup writes a backup.
+	Backup(ctx context.Context, w io.Writer) error
+}
+
+// Status is the state of the backups.
+type Status struct {
+	Options
+	// Last is the newest verified backup, or the zero value.
+	Last File
+	// Problem is why the last attempt has failed or was not made, or nil.
+	Problem error
+	// Failures counts the failed attempts of this process.
+	Failures uint64
+}
+
+// Scheduler makes the backups of one node.
+type Scheduler struct {
+	source  Source
+	logger  func() *zap.Logger
+	changed chan struct{}
+
+	mu     sync.Mutex
+	status Status
+}
+
+// New returns a scheduler that is disabled until [Scheduler.Configure].
+func New(source Source, logger func() *zap.Logger) *Scheduler {
+	return &Scheduler{source: source, logger: logger, changed: make(chan struct{}, 1)}
+}
+
+// Configure changes the options. A backup in progress finishes with the previous ones.
+func (s *Scheduler) Configure(options Options) {
+	s.update(func(status *Status) { status.Options = options })
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Status returns the current state.
+func (s *Scheduler) Status() Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status
+}
+
+func (s *Scheduler) update(change func(*Status)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.status)
+}
+
+// Run makes backups until ctx is done.
+func (s *Scheduler) Run(ctx context.Context) {
+	var known series
+	for {
+		var timer <-chan time.Time
+		if options := s.Status().Options; options.Dir != "" {
+			if files := (series{options.Dir, s.source.ID()}); files != known {
+				known = files
+				s.resume(files)
+			}
+			timer = time.After(min(s.step(ctx, known, options), longestPause))
+		}
+		select {
+		case <-timer:
+		case <-s.changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// resume finds the last backup of an earlier process or configuration.
+func (s *Scheduler) resume(files series) {
+	last, err := files.newest(time.Now())
+	if err != nil {
+		s.logger().Warn("an earlier backup is unusable", zap.Error(err))
+	}
+	s.update(func(status *Status) { status.Last, status.Problem = last, nil })
+}
+
+// step makes a backup if one is due, and returns how long to wait.
+func (s *Scheduler) step(ctx context.Context, files series, options Options) time.Duration {
+	began := time.Now()
+	if age := began.Sub(s.Status().Last.Time); age >= 0 && age < options.Interval {
+		return options.Interval - age
+	}
+	if err := s.source.Ready(ctx); err != nil {
+		s.update(func(status *Status) { status.Problem = err })
+		return readyPause
+	}
+	file, err := files.add(began, func(w io.Writer) error { return s.source.Backup(ctx, w) })
+	if err == nil {
+		s.logger().Info("wrote a backup", zap.String("file", file.Path), zap.Int64("bytes", file.Size))
+		s.update(func(status *Status) { status.Last = file })
+		if err = files.prune(file, options.Keep); err != nil {
+			err = fmt.Errorf("delete old backups: %w", err)
+		}
+	}
+	if ctx.Err() != nil {
+		return 0
+	}
+	if err != nil {
+		s.logger().Error("the scheduled backup failed", zap.String("dir", options.Dir), zap.Error(err))
+		s.update(func(status *Status) { status.Problem, status.Failures = err, status.Failures+1 })
+		return options.Interval
+	}
+	s.update(func(status *Status) { status.Problem = nil })
+	return time.Since(began) // a rest, in case backups take longer than the interval
+}

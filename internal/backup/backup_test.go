@@ -1,0 +1,205 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// fakeSource has a valid backup, and can fail in the ways of a store and a disk.
+type fakeSource struct {
+	id   string
+	data []byte
+
+	mu       sync.Mutex
+	notReady error
+	cut      bool  // it writes half of the data
+	err      error // and returns this
+}
+
+func (f *fakeSource) ID() string { return f.id }
+
+func (f *fakeSource) Ready(context.Context) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.notReady
+}
+
+func (f *fakeSource) Backup(_ context.Context, w io.Writer) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	data := f.data
+	if f.cut {
+		data = data[:len(data)/2]
+	}
+	_, err := w.Write(data)
+	return errors.Join(err, f.err)
+}
+
+func (f *fakeSource) set(notReady error, cut bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.notReady, f.cut, f.err = notReady, cut, err
+}
+
+// inBubble runs a test with a source, a directory that does not exist yet, and a clock at 2000-01-01.
+func inBubble(t *testing.T, test func(t *testing.T, source *fakeSource, dir string)) {
+	t.Helper()
+	db, err := state.Open(t.TempDir(), state.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var data bytes.Buffer
+	if _, err = db.Backup(&data, time.Now()); errors.Join(err, db.Close()) != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		test(t, &fakeSource{id: "a", data: data.Bytes()}, filepath.Join(t.TempDir(), "backups"))
+	})
+}
+
+// start runs a scheduler with an interval of an hour that keeps two files.
+func start(t *testing.T, source Source, dir string) (s *Scheduler, stop func()) {
+	t.Helper()
+	s = New(source, zap.NewNop)
+	s.Configure(Options{Dir: dir, Interval: time.Hour, Keep: 2})
+	ctx, cancel := context.WithCancel(t.Context())
+	go s.Run(ctx)
+	synctest.Wait()
+	return s, func() { cancel(); synctest.Wait() }
+}
+
+func pass(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
+
+func expectFiles(t *testing.T, dir string, want ...string) {
+	t.Helper()
+	entries, _ := os.ReadDir(dir)
+	var got []string
+	for _, entry := range entries {
+		got = append(got, entry.Name())
+	}
+	slices.Sort(want)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Fatalf("files at %v (-want +got):\n%s", time.Now().UTC(), diff)
+	}
+}
+
+// at is the name of the backup of node a at a time of the first day.
+func at(clock string) string { return "dgate-a-20000101T" + clock + "Z.backup" }
+
+func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
+	inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
+		for range 13 {
+			s, stop := start(t, source, dir)
+			if got := s.Status().Last; !got.Time.Equal(time.Now().Truncate(time.Hour)) || got.Size != int64(len(source.data)) {
+				t.Errorf("at %v, the last backup is %+v", time.Now(), got)
+			}
+			pass(7 * time.Minute)
+			s.Configure(s.Status().Options)
+			pass(7 * time.Minute)
+			stop()
+		}
+		expectFiles(t, dir, at("020000"), at("030000"))
+		for name, want := range map[string]os.FileMode{"": 0o700, at("030000"): 0o600} {
+			if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Mode().Perm() != want && runtime.GOOS != "windows" {
+				t.Errorf("%q: %v, %v, want mode %v", name, info, err, want)
+			}
+		}
+	})
+}
+
+func TestOnlyOwnFilesAreDeleted(t *testing.T) {
+	inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
+		foreign := []string{
+			"notes.txt", "dgate-19990101-000000.backup", "dgate-b-19990101T000000Z.backup", "dgate-a-b-19990101T000000Z.backup",
+			"dgate-a-19990101T000000Z.backup.age", "dgate-a-19990101T000000.5Z.backup", ".dgate-b-incomplete", "dgate-a-20990101T000000Z.backup",
+		}
+		const directory = "dgate-a-19980101T000000Z.backup"
+		err := os.MkdirAll(filepath.Join(dir, directory), 0o700)
+		for _, name := range append(slices.Clone(foreign), ".dgate-a-incomplete") {
+			err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), source.data, 0o600))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		start(t, source, dir)
+		pass(2 * time.Hour)
+		expectFiles(t, dir, append(foreign, directory, at("010000"), at("020000"))...)
+	})
+}
+
+func TestFailureLosesNothing(t *testing.T) {
+	for name, err := range map[string]error{"full disk": syscall.ENOSPC, "unreported truncation": nil} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
+				s, _ := start(t, source, dir)
+				pass(time.Hour)
+				source.set(nil, true, err)
+				pass(time.Hour + 2*time.Minute)
+				expectFiles(t, dir, at("000000"), at("010000"))
+				if got := s.Status(); got.Problem == nil || got.Failures != 3 || filepath.Base(got.Last.Path) != at("010000") {
+					t.Errorf("status: %+v", got)
+				}
+				source.set(nil, false, nil)
+				pass(time.Minute)
+				expectFiles(t, dir, at("010000"), at("020300"))
+				if got := s.Status(); got.Problem != nil {
+					t.Errorf("status: %+v", got)
+				}
+			})
+		})
+	}
+}
+
+func TestDamagedFileIsReplacedAfterRestart(t *testing.T) {
+	inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
+		s, stop := start(t, source, dir)
+		pass(time.Minute)
+		stop()
+		if err := os.Truncate(s.Status().Last.Path, 10); err != nil {
+			t.Fatal(err)
+		}
+		source.set(errors.New("joining"), false, nil)
+		s, _ = start(t, source, dir)
+		if got := s.Status(); got.Last != (File{}) || got.Problem == nil || got.Failures != 0 {
+			t.Errorf("status: %+v", got)
+		}
+		source.set(nil, false, nil)
+		pass(time.Second)
+		expectFiles(t, dir, at("000000"), at("000101"))
+	})
+}
+
+func TestReconfigure(t *testing.T) {
+	inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
+		s, _ := start(t, source, dir)
+		s.Configure(Options{Dir: dir, Interval: time.Second, Keep: 1})
+		pass(2 * time.Second)
+		expectFiles(t, dir, at("000002"))
+		other := t.TempDir()
+		s.Configure(Options{Dir: other, Interval: time.Hour, Keep: 1})
+		pass(time.Second)
+		s.Configure(Options{})
+		pass(2 * time.Hour)
+		expectFiles(t, dir, at("000002"))
+		expectFiles(t, other, at("000002"))
+	})
+}

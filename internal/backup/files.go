@@ -1,0 +1,119 @@
+package backup
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/state/atomicfile"
+)
+
+// nameLayout is the end of a file name. Names sort by time.
+const nameLayout = "20060102T150405Z.backup"
+
+// File is a backup in the directory.
+type File struct {
+	// Path is absolute.
+	Path string
+	// Time is when the backup began, to the second.
+	Time time.Time
+	// Size is in bytes.
+	Size int64
+}
+
+// series is the backups of one node in one directory. It never touches other files. The node's ID is made with its
+// data directory, so a node that has lost its data cannot displace the backups of that data with empty ones.
+type series struct{ dir, node string }
+
+func (s series) prefix() string { return "dgate-" + s.node + "-" }
+
+// list returns the files, newest first. It omits those from the future, which a wrong clock has named: they would
+// postpone the next backup, and displace it.
+func (s series) list(now time.Time) ([]File, error) {
+	entries, err := os.ReadDir(s.dir)
+	var files []File
+	for _, entry := range slices.Backward(entries) {
+		rest, own := strings.CutPrefix(entry.Name(), s.prefix())
+		at, err := time.Parse(nameLayout, rest)
+		if own && err == nil && at.Format(nameLayout) == rest && entry.Type().IsRegular() && !at.After(now) {
+			files = append(files, File{Path: filepath.Join(s.dir, entry.Name()), Time: at})
+		}
+	}
+	return files, err
+}
+
+// newest returns the newest file that verifies, or the zero value, and the errors of newer files.
+func (s series) newest(now time.Time) (File, error) {
+	files, err := s.list(now)
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	for _, file := range files {
+		var damaged error
+		if file.Size, damaged = verify(file.Path); damaged == nil {
+			return file, err
+		}
+		err = errors.Join(err, damaged)
+	}
+	return File{}, err
+}
+
+// add writes a backup. It gets its name only after it has been synced and read back.
+func (s series) add(now time.Time, write func(io.Writer) error) (file File, err error) {
+	file.Time = now.UTC().Truncate(time.Second)
+	file.Path = filepath.Join(s.dir, s.prefix()+file.Time.Format(nameLayout))
+	temp := filepath.Join(s.dir, "."+s.prefix()+"incomplete") // one name, so that crashes leave one file at most
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+		return File{}, err
+	}
+	if err := atomicfile.Remove(temp); err != nil {
+		return File{}, err
+	}
+	f, err := os.OpenFile(filepath.Clean(temp), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return File{}, err
+	}
+	defer func() { err = errors.Join(err, atomicfile.Remove(temp)) }()
+	if err = write(f); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return File{}, err
+	}
+	if file.Size, err = verify(temp); err != nil {
+		return File{}, err
+	}
+	if err := os.Rename(temp, file.Path); err != nil {
+		return File{}, err
+	}
+	return file, atomicfile.SyncDir(s.dir)
+}
+
+// prune deletes all but the keep newest files up to last.
+func (s series) prune(last File, keep int) error {
+	files, err := s.list(last.Time)
+	for _, file := range files[min(keep, len(files)):] {
+		err = errors.Join(err, atomicfile.Remove(file.Path))
+	}
+	return err
+}
+
+// verify makes the checks of a restore, and returns the file's size.
+func verify(path string) (int64, error) {
+	f, err := os.Open(filepath.Clean(path))
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close() //nolint:errcheck // it is only read
+	if _, _, err := state.VerifyBackup(bufio.NewReader(f)); err != nil {
+		return 0, fmt.Errorf("verify %s: %w", path, err)
+	}
+	return f.Seek(0, io.SeekEnd)
+}

@@ -1,0 +1,76 @@
+package tests
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// awaitBackup waits until the status of the backups passes a check.
+func (g *gateway) awaitBackup(check func(adminext.BackupStatus) bool) adminext.Status {
+	g.t.Helper()
+	var status struct{ Data adminext.Status }
+	if err := harness.Await(func() error {
+		body := g.do(harness.Request{URL: g.Admin + "/dgate/cluster/status"}).Body
+		status.Data = adminext.Status{}
+		if json.Unmarshal([]byte(body), &status) != nil || status.Data.Backup == nil || !check(*status.Data.Backup) {
+			return errors.New(body)
+		}
+		return nil
+	}); err != nil {
+		g.t.Fatal(err)
+	}
+	return status.Data
+}
+
+func (g *gateway) expectLastBackup(unix int64) {
+	g.t.Helper()
+	want := fmt.Sprintf("\ndgate_backup_last_success_timestamp_seconds %g\n", float64(unix))
+	if got := g.do(harness.Request{URL: g.Admin + "/dgate/metrics"}).Body; !strings.Contains(got, want) {
+		g.t.Errorf("the metrics lack %q:\n%s", want, got)
+	}
+}
+
+// A node reports failing backups, resumes after a restart, and is restored from a backup after losing its data.
+func TestScheduledBackup(t *testing.T) {
+	t.Parallel()
+	config := func(backup string) string {
+		return probedCaddyfile("", "data_dir store\nencryption_key \"a passphrase for this test\"\nbackup "+backup)
+	}
+	g := startGateway(t, config("Caddyfile/backups")) // which cannot be a directory
+	status := g.awaitBackup(func(s adminext.BackupStatus) bool { return s.Error != "" })
+	if next := strings.Join(status.Next, "\n"); !strings.Contains(next, "backups") || !strings.Contains(next, "not a directory") {
+		t.Errorf("status suggests %q", next)
+	}
+	g.expectLastBackup(0)
+
+	g.route("hello", "", `export const requestHandler = (ctx) => ctx.response().send("hello")`, fields{"paths": []string{"/hello"}})
+	if err := errors.Join(g.Write(config("backups {\ninterval 1d\nkeep 1\n}")), g.Reload()); err != nil {
+		t.Fatal(err)
+	}
+	first := *g.awaitBackup(func(s adminext.BackupStatus) bool { return s.File != "" && s.Error == "" }).Backup
+	if err := g.Restart(); err != nil {
+		t.Fatal(err)
+	}
+	g.awaitBackup(func(s adminext.BackupStatus) bool { return s.File == first.File && time.Since(s.Time) > time.Second })
+	g.expectLastBackup(first.Time.Unix())
+
+	if err := errors.Join(g.Stop(), os.RemoveAll(filepath.Join(g.Dir, "store")), g.Start()); err != nil {
+		t.Fatal(err)
+	}
+	g.awaitBackup(func(s adminext.BackupStatus) bool { return s.File != "" && s.File != first.File }) // of the empty store
+	g.expectStatus(g.Site+"/hello", http.StatusNotFound)
+	if out, err := g.Command(t.Context(), "dgate-cli", "restore", first.File, "--yes").CombinedOutput(); err != nil {
+		t.Fatalf("restore: %v: %s", err, out)
+	}
+	g.awaitStatus(g.Site+"/hello", http.StatusOK)
+}
