@@ -40,6 +40,12 @@ var config = template.Must(template.New("").Parse(`{
 {{- with .Tags}}
 		tags {{.}}
 {{- end}}
+{{- with .Backups}}
+		backup {{.}} {
+			interval 20s
+			keep 2
+		}
+{{- end}}
 {{- if .Secret}}
 		cluster {
 			name {{.Cluster}}
@@ -80,6 +86,7 @@ type settings struct {
 	Host      string // what everything listens on
 	DataDir   string // default: that of Caddy
 	Tags      string
+	Backups   string // the directory of scheduled backups, if any
 	Cluster   string
 	Secret    string // without one there is no cluster block
 	Advertise string // default: where it listens

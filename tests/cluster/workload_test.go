@@ -62,8 +62,14 @@ var hotKeys = []string{"hot-0", "hot-1", "hot-2", "hot-3"}
 // startWorkload starts clients, about 200 requests a second together.
 func startWorkload(t testing.TB, nodes []*node, clients int) *workload {
 	t.Helper()
+	return startPacedWorkload(t, nodes, clients, time.Duration(clients)*5*time.Millisecond)
+}
+
+// startPacedWorkload starts clients that each send one request per pace.
+func startPacedWorkload(t testing.TB, nodes []*node, clients int, pace time.Duration) *workload {
+	t.Helper()
 	w := &workload{
-		t: t, pace: time.Duration(clients) * 5 * time.Millisecond, fresh: 40, began: time.Now(),
+		t: t, pace: pace, fresh: 40, began: time.Now(),
 		documents: map[string]string{}, uncertain: map[string]bool{}, refusals: map[string]int{},
 	}
 	if clients > 10 { // so many at once on the registers are too hard to check
