@@ -1,0 +1,155 @@
+# Prometheus alert rules for DGate, for rule_files or through the chart's monitoring.prometheusRule.
+# Scrape each cluster as one job whose name starts with "dgate". See docs/production.md.
+groups:
+  - name: dgate-cluster
+    rules:
+      - alert: DGateNodeDown
+        expr: up{job=~"dgate.*"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenodedown
+
+      - alert: DGateMetricsAbsent
+        expr: absent(dgate_cluster_has_leader)
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "No DGate node reports metrics."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatemetricsabsent
+
+      - alert: DGateMemberMissing
+        expr: |
+          max by (job) (sum by (job, instance) (dgate_cluster_members) and on (job, instance) dgate_cluster_is_member == 1)
+          > sum by (job) (dgate_cluster_is_member)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Not all {{ $value }} members of {{ $labels.job }} are running."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatemembermissing
+
+      - alert: DGateNotMember
+        expr: dgate_cluster_is_member == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is not an active member of its cluster."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenotmember
+
+      - alert: DGateNoLeader
+        expr: dgate_cluster_has_leader == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no leader and rejects writes."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenoleader
+
+      - alert: DGateSplitBrain
+        expr: sum by (job) (dgate_cluster_is_leader) > 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} leaders."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatesplitbrain
+
+      - alert: DGateNoFaultTolerance
+        expr: |
+          max by (job) (dgate_cluster_fault_tolerance) == 0
+          and max by (job) (sum by (job, instance) (dgate_cluster_members{role!="edge"})) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has fewer than three voters."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenofaulttolerance
+
+      - alert: DGateFrequentElections
+        expr: max by (job) (changes(dgate_cluster_term[30m])) > 10
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} had {{ $value }} elections in 30 minutes."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatefrequentelections
+
+      - alert: DGateNodeBehind
+        expr: dgate_store_applied_index < on (job) group_left () max by (job) (dgate_store_applied_index offset 5m)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} lacks changes that are more than five minutes old."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenodebehind
+
+      - alert: DGateStoreNotWritable
+        expr: dgate_store_writable == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot store or apply changes."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatestorenotwritable
+
+      - alert: DGateBackupOverdue
+        expr: time() - dgate_backup_last_success_timestamp_seconds > 2 * dgate_backup_interval_seconds
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has written no backup for two intervals."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatebackupoverdue
+
+  - name: dgate-traffic
+    rules:
+      - alert: DGateRoutingTableOutdated
+        expr: dgate_table_last_build_successful == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot compile some stored resources."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateroutingtableoutdated
+
+      - alert: DGateHighErrorRate
+        expr: |
+          sum by (job, namespace, route) (rate(dgate_requests_total{code=~"5.."}[5m]))
+          / sum by (job, namespace, route) (rate(dgate_requests_total[5m])) > 0.05
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the responses of route {{ $labels.namespace }}/{{ $labels.route }} are 5xx."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehigherrorrate
+
+      - alert: DGateUpstreamUnhealthy
+        expr: min by (job, namespace, service, url) (dgate_upstream_healthy) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.url }} of service {{ $labels.namespace }}/{{ $labels.service }} is unhealthy."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateupstreamunhealthy
+
+      - alert: DGateHookFailures
+        expr: sum by (job, namespace, module, hook) (rate(dgate_hook_failures_total[5m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.hook }} of module {{ $labels.namespace }}/{{ $labels.module }} keeps failing."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehookfailures
+
+      - alert: DGateRateLimitEvictions
+        expr: sum by (job, pool) (rate(dgate_rate_limit_evictions_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The rate limit pool {{ $labels.pool }} is full."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateratelimitevictions
+
+      - alert: DGateCertificateExpiring
+        expr: min by (job, namespace, domain) (dgate_domain_certificate_expiry_timestamp_seconds{source="own"}) - time() < 14 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "A custom certificate of domain {{ $labels.namespace }}/{{ $labels.domain }} expires within 14 days or has expired."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecertificateexpiring
+
+      - alert: DGateCertificateFailing
+        expr: max by (job, namespace, domain) (dgate_domain_certificate_failing) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "Domain {{ $labels.namespace }}/{{ $labels.domain }} cannot obtain a certificate."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecertificatefailing

@@ -1,0 +1,51 @@
+{{- $name := include "dgate.name" . }}
+{{- $before := include "dgate.previousReplicas" . | int }}
+{{- $after := int .Values.replicas }}
+
+{{- /* Scaling up: a node that has left the cluster can only return with an empty volume. */}}
+{{- if $before }}
+{{- $left := list }}
+{{- range untilStep $before $after 1 }}
+{{- $claim := printf "data-%s-%d" $name . }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
+{{- $left = append $left $claim }}
+{{- end }}
+{{- end }}
+{{- with $left }}
+{{- fail (printf "replicas: new pods need empty volumes. Delete those of the pods that left the cluster: kubectl --namespace %s delete pvc %s" $.Release.Namespace (join " " .)) }}
+{{- end }}
+{{- end }}
+
+{{- /* Scaling down: the pods leave the cluster before they stop, or they would still count for the quorum. */}}
+{{- if gt $before $after }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-leave
+  labels:
+    {{- include "dgate.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  backoffLimit: 2
+  template:
+    spec:
+      {{- include "dgate.pod" . | nindent 6 }}
+      restartPolicy: Never
+      {{- /* Init containers run one after the other. The pod with the lowest number leaves last. */}}
+      {{- range untilStep (sub $before 1 | int) (sub $after 1 | int) -1 }}
+      {{- if eq . $after }}
+      containers:
+      {{- else if eq . (sub $before 1 | int) }}
+      initContainers:
+      {{- end }}
+        - name: leave-{{ . }}
+          {{- include "dgate.container" $ | nindent 10 }}
+          args: [dgate, cluster, leave, --admin, "http://{{ $name }}-{{ . }}.{{ include "dgate.domain" $ }}:8081"]
+          env:
+            - name: DGATE_ADMIN_TOKEN
+              valueFrom:
+                secretKeyRef: { name: {{ include "dgate.secretName" $ | quote }}, key: admin-token }
+      {{- end }}
+{{- end }}

@@ -1,0 +1,78 @@
+# See docs/production.md. values.schema.json rejects unknown names and invalid values.
+
+# 1, 3 or 5 nodes, which tolerate 0, 1 or 2 failures. Change it with helm upgrade, not with kubectl scale.
+replicas: 3
+
+image:
+  repository: ghcr.io/dgate-io/caddy-dgate
+  # The default is the version of the chart.
+  tag: ""
+  pullSecrets: []
+
+# The name of a Secret with the keys cluster-secret and admin-token. By default, the chart generates one at
+# installation and keeps it. Required with helm template and Argo CD, which cannot read the generated one.
+existingSecret: ""
+
+# The Service for clients. The admin API has its own, which is always of the type ClusterIP.
+service:
+  type: ClusterIP
+  annotations: {}
+  # Local preserves the client's IP address with the types LoadBalancer and NodePort.
+  externalTrafficPolicy: Local
+
+# Serves the routes on port 443, with automatic certificates for stored domains, and redirects port 80 there.
+https:
+  enabled: false
+
+# The volume of each pod. Kubernetes does not allow changing these after installation.
+storage:
+  size: 10Gi
+  # The default is the cluster's default storage class.
+  className: ""
+
+# Each pod writes backups to its own volume, or to existingClaim, which all pods must be able to mount.
+backup:
+  enabled: true
+  interval: 24h
+  keep: 7
+  existingClaim: ""
+
+# Lines to add to blocks of the Caddyfile. A change restarts the pods one at a time.
+caddyfile:
+  global: ""
+  servers: ""
+  dgate: ""
+  cluster: ""
+  # The site that serves the routes, and its tls block if https is enabled.
+  site: ""
+  tls: ""
+
+monitoring:
+  # These two need the Prometheus Operator. The rules cover all DGate clusters that a Prometheus scrapes.
+  serviceMonitor: false
+  prometheusRule: false
+  # A ConfigMap with the label grafana_dashboard, for Grafana's sidecar.
+  dashboard: false
+  # Labels for all three, such as the one by which your Prometheus selects them.
+  labels: {}
+
+resources:
+  requests:
+    cpu: 250m
+    memory: 512Mi
+  limits:
+    memory: 1Gi
+
+# The domain of the Kubernetes cluster's DNS.
+clusterDomain: cluster.local
+
+# These are added to the pods unchanged.
+podAnnotations: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+# The default prefers a different machine and zone for each pod.
+affinity: {}
