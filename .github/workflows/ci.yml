@@ -17,6 +17,7 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the previous release
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
           cache-dependency-path: "**/go.sum"
       - run: bash .ci/run

@@ -1,4 +1,5 @@
-# A tag such as v1.2.3 becomes a release: archives and packages of packaging/release, and an image.
+# A tag such as v1.2.3 becomes a release: the archives and packages of packaging/release, an image and a
+# Helm chart. A tag such as v1.2.3-rc.1 becomes a pre-release.
 name: Release
 on:
   push:
@@ -20,10 +21,12 @@ jobs:
           fetch-depth: 0 # the version comes from tags
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
           cache-dependency-path: "**/go.sum"
-      - run: packaging/release
-      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/*
+      - uses: azure/setup-helm@v4
       - uses: docker/setup-buildx-action@v3
+      - run: packaging/release
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-      - run: packaging/image --push
+      - run: helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+      - run: packaging/publish "$GITHUB_REF_NAME"
