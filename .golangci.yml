@@ -5,6 +5,7 @@ version: "2"
 
 run:
   timeout: 20m
+  build-tags: [deploy, nobadger, nomysql, nopgx] # the last three as in .ci/run, because this replaces -tags
 
 linters:
   default: none

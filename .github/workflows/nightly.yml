@@ -17,7 +17,8 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the previous release
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
           cache-dependency-path: "**/go.sum"
       - run: bash .ci/run full
       - if: failure()
@@ -36,6 +37,23 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
           cache: false
       - run: sudo env "PATH=$PATH" bash .ci/run faults deb
+
+  # The Helm chart, the Compose files and the monitoring files. Network namespaces need root.
+  deploy:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade test builds the previous release
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo env "PATH=$PATH" bash .ci/deploy

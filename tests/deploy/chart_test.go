@@ -1,0 +1,222 @@
+//go:build deploy
+
+package deploy
+
+import (
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+func TestChartDefaults(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	k := newKubernetes(t)
+	k.deploy("--wait")
+	id := awaitCluster(t, k.container, podNames(3)...)
+	g := k.gateway("dgate")
+	g.seed()
+	k.awaitSame(id, 3)
+	g.checkAccess()
+	if c := k.container("dgate-0"); !c.ReadOnly || c.UID != k.image.UID {
+		t.Errorf("the container is not read-only, or has another user than the image: %+v", c)
+	}
+	secret, err := k.secret("dgate")
+	check(t, err)
+
+	t.Log("an upgrade without changes restarts nothing")
+	address := k.container("dgate-2").Address
+	k.deploy()
+	if k.container("dgate-2").Address != address {
+		t.Error("dgate-2 was restarted")
+	}
+
+	t.Log("the budget allows one eviction at a time, and the pod returns with a new address")
+	evict := func(pod string) error {
+		return k.call("POST", core+"/pods/"+pod+"/eviction", `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "`+pod+`"}}`, nil)
+	}
+	g.underLoad(func() {
+		eventually(t, "an eviction", func() error { return evict("dgate-2") })
+		wantError(t, evict("dgate-1"), "disruption budget")
+		k.awaitNewAddress("dgate-2", address)
+		k.awaitSame(id, 3)
+	})
+
+	t.Log("an invalid Caddyfile stops one pod, and a valid one then replaces all")
+	k.awaitRollout()
+	g.underLoad(func() {
+		k.expectExit("dgate-2", "unrecognized directive: misspelled", func() error { return k.helm("caddyfile.site=misspelled") })
+		k.deploy("caddyfile.site=header X-Stage test")
+	})
+	k.awaitSame(id, 3)
+	for _, name := range podNames(3) {
+		response, err := harness.Get("http://" + k.container(name).Address + ":8080/hello")
+		if check(t, err); response.Header.Get("X-Stage") != "test" {
+			t.Errorf("%s has the old configuration: %s", name, response)
+		}
+	}
+
+	t.Log("pod 0 returns with an empty volume")
+	g.underLoad(func() {
+		k.replace("persistentvolumeclaims/data-dgate-0", "pods/dgate-0")
+		k.awaitSame(id, 3)
+	})
+
+	t.Log("secrets from helm template cannot replace the stored ones")
+	rendered, err := run("helm", "template", "dgate", chart, "--show-only", "templates/secret.yaml")
+	check(t, err)
+	header := bearer(k.token)
+	header.Set("Content-Type", "application/apply-patch+yaml")
+	wantError(t, request(t.Context(), http.MethodPatch, apiServer+core+"/secrets/dgate?fieldManager=test&force=true", header, rendered, nil), "immutable")
+
+	t.Log("data and secrets survive helm uninstall, and all pods get new addresses at once")
+	k.uninstall()
+	k.deploy()
+	k.awaitSame(id, 3)
+	g.cli("route", "create", "again", "paths=/again", "methods=GET", "modules=hello")
+	after, err := k.secret("dgate")
+	if check(t, err); !cmp.Equal(secret, after) {
+		t.Error("the Secret has changed")
+	}
+
+	t.Log("the volumes are not used with a new secret")
+	k.must("DELETE", core+"/secrets/dgate", "", nil)
+	wantError(t, k.helm(), "set existingSecret")
+}
+
+func TestChartScaling(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	k := newKubernetes(t)
+	k.deploy("replicas=1")
+	id := awaitCluster(t, k.container, "dgate-0")
+	g := k.gateway("dgate")
+	g.seed()
+	scale := func(n int) {
+		g.underLoad(func() { k.deploy(fmt.Sprint("replicas=", n)) })
+		k.awaitSame(id, n)
+		g.cli("route", "set", "hello", fmt.Sprint("tags=", t.Name(), n))
+	}
+	scale(3)
+
+	t.Log("three empty pods that cannot find the other two do not bootstrap a second cluster")
+	k.hide("dgate-1", "dgate-2")
+	k.replace("persistentvolumeclaims/data-dgate-0", "pods/dgate-0")
+	awaitJoining(t, k.container, "dgate-0", "1 of the 3 servers")
+	check(t, k.helm("replicas=5"))
+	awaitJoining(t, k.container, "dgate-3", "3 of the 5 servers")
+	awaitJoining(t, k.container, "dgate-4", "3 of the 5 servers")
+	ready, err := k.endpoints("kubernetes.io/service-name=dgate")
+	if check(t, err); len(ready) != 2 {
+		t.Errorf("want only the two pods with data to get traffic, got %v", ready)
+	}
+	k.hide()
+	g.underLoad(k.awaitRollout)
+	k.awaitSame(id, 5)
+
+	t.Log("nothing is scaled down while a pod cannot leave the cluster")
+	k.hide("dgate-3")
+	wantError(t, k.helm("replicas=3"), "dgate-leave")
+	k.hide()
+	scale(3)
+	k.deploy("replicas=1") // the only pod restarts, so requests would fail
+	k.awaitSame(id, 1)
+
+	t.Log("the volumes of removed pods must be deleted before scaling up")
+	wantError(t, k.helm("replicas=3"), "delete pvc data-dgate-1 data-dgate-2")
+	for _, claim := range []string{"data-dgate-1", "data-dgate-2"} {
+		k.must("DELETE", core+"/persistentvolumeclaims/"+claim, "", nil)
+		k.awaitNone("persistentvolumeclaims?fieldSelector=metadata.name=" + claim)
+	}
+	scale(3)
+}
+
+func TestChartOptions(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	k := newKubernetes(t)
+	k.must("POST", core+"/secrets", `{"metadata": {"name": "own"},
+		"stringData": {"cluster-secret": "a passphrase for this test", "admin-token": "the-token-of-this-test"}}`, nil)
+	k.must("POST", core+"/persistentvolumeclaims", `{"metadata": {"name": "archive"},
+		"spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}`, nil)
+	k.deploy("--values=testdata/values.yaml")
+	_, err := k.secret("dgate")
+	wantError(t, err, "status 404")
+	g := k.gateway("own")
+	g.seed()
+
+	t.Log("a stored domain gets a certificate, and HTTP is redirected")
+	g.cli("domain", "create", "shop", "patterns=shop.test")
+	address := k.container("dgate-0").Address
+	eventually(t, "HTTPS", func() error { return getOverTLS(address, "shop.test", "/hello") })
+	response, err := harness.Do(t.Context(), harness.Request{URL: "http://" + address + ":8080/hello?a=b", Header: http.Header{"Host": {"shop.test"}}})
+	if check(t, err); response.Header.Get("Location") != "https://shop.test/hello?a=b" {
+		t.Errorf("no redirect: %s", response)
+	}
+
+	t.Log("a backup on the shared claim restores a cluster that has lost its volumes")
+	dir, err := k.claimDir("archive")
+	check(t, err)
+	backups := func() []string {
+		names, _ := filepath.Glob(dir + "/*.backup")
+		return names
+	}
+	var backup string
+	known := len(backups())
+	eventually(t, "a backup that began after the changes", func() error {
+		names := backups()
+		if len(names) < known+2 {
+			return fmt.Errorf("there are %q", names)
+		}
+		backup = filepath.Base(names[len(names)-1])
+		return nil
+	})
+	k.replace("persistentvolumeclaims/data-dgate-0", "pods/dgate-0")
+	awaitCluster(t, k.container, "dgate-0")
+	_, err = k.container("dgate-0").exec("caddy", "dgate", "restore", "/backups/"+backup, "--yes")
+	check(t, err)
+	eventually(t, "HTTPS", func() error { return getOverTLS(k.container("dgate-0").Address, "shop.test", "/hello") })
+
+	t.Log("a pod from kubectl scale does not start, because it would be a second cluster")
+	k.expectExit("dgate-1", "not found: scale-with-helm-not-kubectl/dgate-1", func() error {
+		return k.call("PATCH", apps+"/statefulsets/dgate/scale", `{"spec": {"replicas": 2}}`, nil)
+	})
+}
+
+func TestChartRejectsInvalidValues(t *testing.T) {
+	for values, message := range map[string]string{
+		"replicas=2":                    "replicas",
+		"replicas=0":                    "replicas",
+		"replicas=7":                    "replicas",
+		"replicaCount=3":                "replicaCount",
+		"image.tag=1":                   "tag",
+		"service.type=ExternalName":     "type",
+		"storage.size=10":               "size",
+		"storage.size=10m":              "size",
+		"backup.interval=daily":         "interval",
+		"backup.keep=0":                 "keep",
+		"resources.limit.memory=1Gi":    "limit",
+		"existingSecret=My Secret":      "existingSecret",
+		"caddyfile.tls=issuer internal": "https.enabled",
+		"backup.enabled=false,backup.existingClaim=it": "backup.enabled",
+	} {
+		t.Run(values, func(t *testing.T) {
+			cmd := exec.Command("helm", "template", "dgate", chart, "--set", values)
+			if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), message) {
+				t.Errorf("want an error that names %s, got %v: %.300s", message, err, out)
+			}
+		})
+	}
+	_, err := run("helm", "template", "shop.test", chart)
+	wantError(t, err, "choose a release name")
+}

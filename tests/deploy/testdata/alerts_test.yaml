@@ -1,0 +1,289 @@
+# Unit tests for promtool test rules. Each alert is quiet at first, then fires for exactly one series.
+rule_files: [../../../deploy/helm/monitoring/alerts.yaml]
+tests:
+  - name: DGateNodeDown, but not for a restart or another application
+    interval: 1m
+    input_series:
+      - { series: 'up{job="dgate", instance="a"}', values: 1 0x30 }
+      - { series: 'up{job="dgate", instance="b"}', values: 1x7 0 0 1x20 }
+      - { series: 'up{job="shop", instance="a"}', values: 0x30 }
+    alert_rule_test:
+      - { alertname: DGateNodeDown, eval_time: 4m }
+      - alertname: DGateNodeDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, instance: a }
+            exp_annotations:
+              summary: Prometheus cannot scrape a.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenodedown
+
+  - name: DGateMetricsAbsent, but not for a cluster that reports
+    interval: 1m
+    input_series:
+      - { series: 'dgate_cluster_has_leader{job="dgate", instance="a"}', values: 1x20 }
+    alert_rule_test:
+      - { alertname: DGateMetricsAbsent, eval_time: 20m }
+      - alertname: DGateMetricsAbsent
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: No DGate node reports metrics.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatemetricsabsent
+
+  - name: DGateMemberMissing, but not for the outdated member list of a removed node
+    interval: 1m
+    input_series:
+      - { series: 'dgate_cluster_members{job="dgate", instance="a", role="voter"}', values: 3x30 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="a"}', values: 1x30 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="b"}', values: 1x30 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="c"}', values: 1x12 stale }
+      - { series: 'dgate_cluster_members{job="dgate", instance="d", role="voter"}', values: 5x30 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="d"}', values: 0x30 }
+    alert_rule_test:
+      - { alertname: DGateMemberMissing, eval_time: 12m }
+      - alertname: DGateMemberMissing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate }
+            exp_annotations:
+              summary: Not all 3 members of dgate are running.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatemembermissing
+
+  - name: DGateNotMember, but not for a node that joins within minutes
+    interval: 1m
+    input_series:
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="a"}', values: 0x30 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="b"}', values: 0x5 1x25 }
+    alert_rule_test:
+      - { alertname: DGateNotMember, eval_time: 5m }
+      - alertname: DGateNotMember
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, instance: a }
+            exp_annotations:
+              summary: a is not an active member of its cluster.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenotmember
+
+  - name: DGateNoLeader, but not for an election
+    interval: 1m
+    input_series:
+      - { series: 'dgate_cluster_has_leader{job="dgate", instance="a"}', values: 0x10 }
+      - { series: 'dgate_cluster_has_leader{job="dgate", instance="b"}', values: 1 1 1 0 1x6 }
+    alert_rule_test:
+      - { alertname: DGateNoLeader, eval_time: 1m }
+      - alertname: DGateNoLeader
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: dgate, instance: a }
+            exp_annotations:
+              summary: a has no leader and rejects writes.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenoleader
+
+  - name: DGateSplitBrain, but not for a handover or two jobs
+    interval: 1m
+    input_series:
+      - { series: 'dgate_cluster_is_leader{job="dgate", instance="a"}', values: 1x20 }
+      - { series: 'dgate_cluster_is_leader{job="dgate", instance="b"}', values: 0 1 0x5 1x12 }
+      - { series: 'dgate_cluster_is_leader{job="dgate2", instance="a"}', values: 1x20 }
+    alert_rule_test:
+      - { alertname: DGateSplitBrain, eval_time: 1m }
+      - alertname: DGateSplitBrain
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: dgate }
+            exp_annotations:
+              summary: dgate has 2 leaders.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatesplitbrain
+
+  - name: DGateNoFaultTolerance, but not for a single voter with edges, or three voters
+    interval: 1m
+    input_series:
+      - { series: 'dgate_cluster_fault_tolerance{job="dgate", instance="a"}', values: 0x30 }
+      - { series: 'dgate_cluster_members{job="dgate", instance="a", role="voter"}', values: 2x30 }
+      - { series: 'dgate_cluster_fault_tolerance{job="dgate1", instance="a"}', values: 0x30 }
+      - { series: 'dgate_cluster_members{job="dgate1", instance="a", role="voter"}', values: 1x30 }
+      - { series: 'dgate_cluster_members{job="dgate1", instance="a", role="edge"}', values: 2x30 }
+      - { series: 'dgate_cluster_fault_tolerance{job="dgate3", instance="a"}', values: 1x30 }
+      - { series: 'dgate_cluster_members{job="dgate3", instance="a", role="voter"}', values: 3x30 }
+    alert_rule_test:
+      - { alertname: DGateNoFaultTolerance, eval_time: 10m }
+      - alertname: DGateNoFaultTolerance
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate }
+            exp_annotations:
+              summary: dgate has fewer than three voters.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenofaulttolerance
+
+  - name: DGateFrequentElections, but not for a rolling restart, or a new node that learns the term
+    interval: 1m
+    input_series:
+      - { series: 'dgate_cluster_term{job="dgate", instance="a"}', values: 100+1x5 105x40 106+1x11 }
+      - { series: 'dgate_cluster_term{job="dgate", instance="b"}', values: 0 105x60 }
+    alert_rule_test:
+      - { alertname: DGateFrequentElections, eval_time: 10m }
+      - alertname: DGateFrequentElections
+        eval_time: 58m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate }
+            exp_annotations:
+              summary: dgate had 12 elections in 30 minutes.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatefrequentelections
+
+  - name: DGateNodeBehind, but not for a busy node with a constant lag
+    interval: 1m
+    input_series:
+      - { series: 'dgate_store_applied_index{job="dgate", instance="a"}', values: 7x30 }
+      - { series: 'dgate_store_applied_index{job="dgate", instance="b"}', values: 5000+9000x30 }
+      - { series: 'dgate_store_applied_index{job="dgate", instance="c"}', values: 0+9000x30 }
+    alert_rule_test:
+      - { alertname: DGateNodeBehind, eval_time: 8m }
+      - alertname: DGateNodeBehind
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, instance: a }
+            exp_annotations:
+              summary: a lacks changes that are more than five minutes old.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenodebehind
+
+  - name: DGateStoreNotWritable, but not for a working disk
+    interval: 1m
+    input_series:
+      - { series: 'dgate_store_writable{job="dgate", instance="a"}', values: 0x10 }
+      - { series: 'dgate_store_writable{job="dgate", instance="b"}', values: 1x10 }
+    alert_rule_test:
+      - { alertname: DGateStoreNotWritable, eval_time: 1m }
+      - alertname: DGateStoreNotWritable
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: dgate, instance: a }
+            exp_annotations:
+              summary: a cannot store or apply changes.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatestorenotwritable
+
+  - name: DGateBackupOverdue, but not for a node that keeps its schedule
+    interval: 1m
+    input_series:
+      - { series: 'dgate_backup_last_success_timestamp_seconds{job="dgate", instance="a"}', values: 0x60 }
+      - { series: 'dgate_backup_interval_seconds{job="dgate", instance="a"}', values: 600x60 }
+      - { series: 'dgate_backup_last_success_timestamp_seconds{job="dgate", instance="b"}', values: 0x19 1200x19 2400x20 }
+      - { series: 'dgate_backup_interval_seconds{job="dgate", instance="b"}', values: 1200x60 }
+    alert_rule_test:
+      - { alertname: DGateBackupOverdue, eval_time: 30m }
+      - alertname: DGateBackupOverdue
+        eval_time: 39m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, instance: a }
+            exp_annotations:
+              summary: a has written no backup for two intervals.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatebackupoverdue
+
+  - name: DGateRoutingTableOutdated, but not for a successful build
+    interval: 1m
+    input_series:
+      - { series: 'dgate_table_last_build_successful{job="dgate", instance="a"}', values: 0x10 }
+      - { series: 'dgate_table_last_build_successful{job="dgate", instance="b"}', values: 1x10 }
+    alert_rule_test:
+      - { alertname: DGateRoutingTableOutdated, eval_time: 4m }
+      - alertname: DGateRoutingTableOutdated
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, instance: a }
+            exp_annotations:
+              summary: a cannot compile some stored resources.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateroutingtableoutdated
+
+  - name: DGateHighErrorRate, but not for 4xx responses or rare errors
+    interval: 1m
+    input_series:
+      - { series: 'dgate_requests_total{job="dgate", instance="a", namespace="shop", route="pay", code="502"}', values: 0+10x30 }
+      - { series: 'dgate_requests_total{job="dgate", instance="b", namespace="shop", route="pay", code="200"}', values: 0+90x30 }
+      - { series: 'dgate_requests_total{job="dgate", instance="a", namespace="shop", route="cart", code="500"}', values: 0+1x30 }
+      - { series: 'dgate_requests_total{job="dgate", instance="a", namespace="shop", route="cart", code="404"}', values: 0+99x30 }
+    alert_rule_test:
+      - { alertname: DGateHighErrorRate, eval_time: 9m }
+      - alertname: DGateHighErrorRate
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: dgate, namespace: shop, route: pay }
+            exp_annotations:
+              summary: 10% of the responses of route shop/pay are 5xx.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehigherrorrate
+
+  - name: DGateUpstreamUnhealthy, but not for a healthy upstream
+    interval: 1m
+    input_series:
+      - { series: 'dgate_upstream_healthy{job="dgate", instance="a", namespace="shop", service="pay", url="http://one"}', values: 0x10 }
+      - { series: 'dgate_upstream_healthy{job="dgate", instance="b", namespace="shop", service="pay", url="http://one"}', values: 1x10 }
+      - { series: 'dgate_upstream_healthy{job="dgate", instance="a", namespace="shop", service="pay", url="http://two"}', values: 1x10 }
+    alert_rule_test:
+      - { alertname: DGateUpstreamUnhealthy, eval_time: 4m }
+      - alertname: DGateUpstreamUnhealthy
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, service: pay, url: "http://one" }
+            exp_annotations:
+              summary: http://one of service shop/pay is unhealthy.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateupstreamunhealthy
+
+  - name: DGateHookFailures, but not for a single failure
+    interval: 1m
+    input_series:
+      - { series: 'dgate_hook_failures_total{job="dgate", instance="a", namespace="shop", module="pay", hook="requestHandler"}', values: 0+1x30 }
+      - { series: 'dgate_hook_failures_total{job="dgate", instance="a", namespace="shop", module="cart", hook="requestHandler"}', values: 0x18 1x12 }
+    alert_rule_test:
+      - { alertname: DGateHookFailures, eval_time: 10m }
+      - alertname: DGateHookFailures
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, module: pay, hook: requestHandler }
+            exp_annotations:
+              summary: requestHandler of module shop/pay keeps failing.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehookfailures
+
+  - name: DGateRateLimitEvictions, but not for past evictions
+    interval: 1m
+    input_series:
+      - { series: 'dgate_rate_limit_evictions_total{job="dgate", instance="a", pool="key"}', values: 0+5x30 }
+      - { series: 'dgate_rate_limit_evictions_total{job="dgate", instance="a", pool="user"}', values: 9x30 }
+    alert_rule_test:
+      - { alertname: DGateRateLimitEvictions, eval_time: 9m }
+      - alertname: DGateRateLimitEvictions
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, pool: key }
+            exp_annotations:
+              summary: The rate limit pool key is full.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateratelimitevictions
+
+  - name: DGateCertificateExpiring, but not for a later expiry or a certificate that Caddy renews
+    interval: 1m
+    input_series:
+      - { series: 'dgate_domain_certificate_expiry_timestamp_seconds{job="dgate", instance="a", namespace="shop", domain="www", source="own"}', values: 1210800x40 }
+      - { series: 'dgate_domain_certificate_expiry_timestamp_seconds{job="dgate", instance="a", namespace="shop", domain="api", source="own"}', values: 2000000x40 }
+      - { series: 'dgate_domain_certificate_expiry_timestamp_seconds{job="dgate", instance="a", namespace="shop", domain="dev", source="issued"}', values: 43200x40 }
+    alert_rule_test:
+      - { alertname: DGateCertificateExpiring, eval_time: 20m }
+      - alertname: DGateCertificateExpiring
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, domain: www }
+            exp_annotations:
+              summary: A custom certificate of domain shop/www expires within 14 days or has expired.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecertificateexpiring
+
+  - name: DGateCertificateFailing, but not for a retry that succeeds
+    interval: 1m
+    input_series:
+      - { series: 'dgate_domain_certificate_failing{job="dgate", instance="a", namespace="shop", domain="www"}', values: 1x40 }
+      - { series: 'dgate_domain_certificate_failing{job="dgate", instance="a", namespace="shop", domain="api"}', values: 1x10 0x30 }
+    alert_rule_test:
+      - { alertname: DGateCertificateFailing, eval_time: 10m }
+      - alertname: DGateCertificateFailing
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, domain: www }
+            exp_annotations:
+              summary: Domain shop/www cannot obtain a certificate.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecertificatefailing
