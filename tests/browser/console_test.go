@@ -22,6 +22,9 @@ func quoted(text string) string {
 	return string(data)
 }
 
+// encoded returns the JSON of a module's payload.
+func encoded(code string) string { return quoted(base64.StdEncoding.EncodeToString([]byte(code))) }
+
 // get returns a resource, or its status if there is none.
 func get(t *testing.T, c *harness.Caddy, resource string) string {
 	t.Helper()
@@ -60,6 +63,17 @@ func TestConsole(t *testing.T) {
 		{"module", c.Site, consoleModule},
 		{"module test", c.Site, consoleModuleTest},
 		{"module completion", c.Site, consoleModuleCompletion},
+		{"module bundle", c.Site, consoleModuleBundle},
+		{"conflict", c.Site, consoleConflict},
+		{"drafts", c.Site, consoleDrafts},
+		{"methods", c.Site, consoleMethods},
+		{"health checks", c.Site, consoleHealthChecks},
+		{"integers", c.Site, consoleIntegers},
+		{"commands", c.Site, consoleCommands},
+		{"switcher", c.Site, consoleSwitcher},
+		{"relations", "http://" + c.Raft, consoleRelations},
+		{"accessibility", c.Site, consoleAccessibility},
+		{"lost server", c.Site, consoleLostServer},
 		{"many routes", c.Site, consoleManyRoutes},
 		{"token", "http://" + c.Raft, consoleToken},
 		{"reader", "http://" + c.Raft, consoleReader},
@@ -102,11 +116,11 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".button", "New route")
 	p.fill("name", "ids")
 	p.fill("paths[0]", "shop")
-	p.fill("methods[0]", "GET")
+	p.press(".methods label", "GET")
 	p.fill("service", "far")
-	p.see(".field .bad", "paths[0] is not a valid pattern")
+	p.see(".field .bad", `"shop" is not a valid pattern`)
 	p.do(chromedp.SendKeys(`[data-at="paths[0]"]`, kb.Home+"/{id:[0-9]{1,3}}/"))
-	p.run(`(document.querySelector("select.add").value = "cors", document.querySelector("select.add").dispatchEvent(new Event("change")), "")`)
+	p.choose("select.add", "cors")
 	p.fill("cors.origins[0]", "https://shop.example")
 	p.do(chromedp.SendKeys(`[data-at="use[0]"] [data-at="when"]`, "method('GET')"))
 	p.checked()
@@ -133,10 +147,12 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 		t.Errorf("the command\n%s\nhas made\n%s\nof\n%s", command, got, saved)
 	}
 	put(t, c, "route/default/ids", `{"paths": ["/other"], "methods": ["GET"], "service": "far"}`)
-	p.fill("methods[1]", "PUT")
+	p.press(".methods label", "PUT")
 	p.see(".beside .bad", "This route has changed since")
 	p.press(".beside button", "Reload")
 	p.await(`document.querySelector("[data-at='paths[0]']").value === "/other"`)
+	p.save()
+	want(t, get(t, c, "route/default/ids"), `"paths":["/other"]`, `"methods":["GET","PUT"]`)
 }
 
 // Texts that YAML would take for something else are texts in a resource file.
@@ -171,6 +187,7 @@ func consoleOrder(t *testing.T, c *harness.Caddy, p page) {
 		p.await(`[...document.querySelectorAll(".policies b")].map((e) => e.textContent).join() === ` + quoted(want))
 	}
 	order("ip,cors,cache")
+	p.await(`!document.querySelector(".cards").textContent.includes("Loading")`) // which moves the form
 	p.do(chromedp.Focus(".policies li:nth-child(3) .handle"), chromedp.KeyEvent(kb.ArrowUp))
 	order("ip,cache,cors")
 	p.do(chromedp.DragAndDrop(".policies li:nth-child(1) .handle", ".policies li:nth-child(3) .handle"))
@@ -248,7 +265,7 @@ func consoleManyRoutes(t *testing.T, c *harness.Caddy, p page) {
 		t.Fatal(a, err)
 	}
 	p.show("#/route")
-	p.see(".head", "2,00")
+	p.see(".head", "2,0")
 	if got := p.run(`String(document.querySelectorAll(".row").length < 60)`); got != "true" {
 		t.Error("all rows are in the page")
 	}
@@ -260,6 +277,12 @@ func consoleManyRoutes(t *testing.T, c *harness.Caddy, p page) {
 	p.see("dialog .row[aria-selected=true]", "z1234")
 	p.do(chromedp.KeyEvent(kb.Enter))
 	p.see("h1", "z1234")
+	p.see("[aria-label=Access]", "Public")
+	p.press(".card a", "Service up")
+	p.see("[aria-label=Routes] .card-head", "2,0")
+	p.await(`document.querySelectorAll(".row").length < 20`)
+	p.press("button", "Delete")
+	p.see(".dependents", "default/z1999")
 }
 
 func consoleToken(_ *testing.T, _ *harness.Caddy, p page) {
@@ -283,7 +306,7 @@ func consoleReader(t *testing.T, c *harness.Caddy, p page) {
 		t.Errorf("a reader is led to %s", got)
 	}
 	p.show("#/service/default/read")
-	p.see(".locked", "urls")
+	p.see(".locked", "URLs")
 	if got := p.run(`[...document.querySelectorAll("main button")].filter((b) => b.checkVisibility()).map((b) => b.textContent).join()`); got != "Copy" {
 		t.Errorf("there are the buttons %s", got)
 	}

@@ -3,7 +3,10 @@ package browser
 import (
 	"encoding/base64"
 	"net/http"
+	"os"
+	"path/filepath"
 	"testing"
+	"testing/fstest"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -96,4 +99,43 @@ func consoleModuleCompletion(t *testing.T, c *harness.Caddy, p page) {
 	}
 	p.do(chromedp.KeyEvent("s", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
 	p.see(".notice", "is saved")
+}
+
+// A bundle opens as its source, and saving other fields leaves it as it is.
+func consoleModuleBundle(t *testing.T, c *harness.Caddy, p page) {
+	const source = "import { word } from \"words\";\nexport const requestHandler = (ctx: DGate.ModuleContext) => ctx.response().send(word);\n"
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{
+		"app.ts":                          {Data: []byte(source)},
+		"node_modules/words/package.json": {Data: []byte(`{"name": "words"}`)},
+		"node_modules/words/index.js":     {Data: []byte(`export const word = "bundled";`)},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := c.Command(t.Context(), "dgate-cli", "module", "create", "bundled", "payload@="+filepath.Join(dir, "app.ts")).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	put(t, c, "route/default/bundled", `{"paths": ["/bundled"], "modules": ["bundled"], "use": [{"key-auth": {}}]}`)
+	p.show("#/module/default/bundled")
+	p.see(".callout", "app.ts was bundled with words")
+	p.see("[aria-label='Used by'] .row", "/bundled")
+	p.replace("payload", "read-only")
+	p.press("summary", "More")
+	p.fill("tags[0]", "kept")
+	p.do(chromedp.Focus(".trial [aria-label=URL]"))
+	p.run(`(document.activeElement.select(), document.execCommand("insertText", false, "/bundled?typed"), "")`)
+	p.save()
+	p.await(`document.querySelector(".source-text").value === ` + quoted(source) + ` && document.querySelector(".trial [aria-label=URL]").value === "/bundled?typed"`)
+	p.press(".trial button", "Run")
+	p.see(".answer .verdict", "401")
+	p.press(".trial label", "Skip authentication")
+	p.press(".trial button", "Run")
+	p.see(".answer-body", "bundled")
+
+	p.press("button", "Edit the bundle")
+	p.replace("payload", p.run(`document.querySelector(".source-text").value.replace('"bundled"', '"patched"')`))
+	p.save()
+	p.await(`!document.querySelector(".callout")`) // the embedded source would be out of date
+	p.press(".trial button", "Run")
+	p.see(".answer-body", "patched")
 }

@@ -132,3 +132,31 @@ func (p page) fill(field, text string) {
 	p.t.Helper()
 	p.do(chromedp.SendKeys(`[data-at="`+field+`"]`, text))
 }
+
+// replace types over what a field holds.
+func (p page) replace(field, text string) {
+	p.t.Helper()
+	p.do(chromedp.Focus(`[data-at="` + field + `"]`))
+	p.run(`(document.activeElement.select(), document.execCommand("insertText", false, ` + quoted(text) + `), "")`)
+}
+
+// choose selects an option of a select element.
+func (p page) choose(selector, value string) {
+	p.t.Helper()
+	p.await(`!!document.querySelector(` + quoted(selector+` [value="`+value+`"]`) + `)`)
+	p.run(`((e) => (e.value = ` + quoted(value) + `, e.dispatchEvent(new Event("change")), ""))(document.querySelector(` + quoted(selector) + `))`)
+}
+
+// texts waits until the matching elements have exactly these texts, separated by |.
+func (p page) texts(selector, joined string) {
+	p.t.Helper()
+	p.await(`[...document.querySelectorAll(` + quoted(selector) + `)].map((e) => e.textContent).join("|") === ` + quoted(joined))
+}
+
+// save presses Save, and waits for the form of the new version.
+func (p page) save() {
+	p.t.Helper()
+	p.run(`(globalThis.savedForm = document.querySelector(".form"), "")`)
+	p.press(".beside .primary", "Save")
+	p.await(`!savedForm.isConnected`)
+}

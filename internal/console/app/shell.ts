@@ -1,7 +1,13 @@
+import { isWaiting } from "./forms/references.ts";
 import { type Access, isEverywhere, listed } from "./shared/access.ts";
 import { forgetToken, hasToken } from "./shared/api.ts";
-import { button, fill, h, link } from "./shared/dom.ts";
+import { onConnection } from "./shared/connection.ts";
+import { button, fill, h, href, link } from "./shared/dom.ts";
+import { clock } from "./shared/format.ts";
+import { icon } from "./shared/icons.ts";
 import { kindOf, title } from "./shared/registry.ts";
+import { scope } from "./shared/scope.ts";
+import { switcher } from "./shared/switcher.ts";
 import { empty, head, type View } from "./shared/view.ts";
 import { candidate } from "./views/candidate.ts";
 import { cluster } from "./views/cluster.ts";
@@ -22,47 +28,76 @@ const views: Record<string, { title: string; everywhere?: boolean; open: (path: 
 };
 
 const main = h("main", { id: "main", tabindex: -1 });
+const nav = h("nav", { "aria-label": "Pages" });
+const draftList = h("div", { class: "drafts" });
+const namespaces = switcher(switched);
+/** The views that were left with unsaved changes, by address. */
+const drafts = new Map<string, View>();
 let shown: View | undefined,
   address = "";
 
 /** Shows the navigation, and the view that the address names. */
 export function shell(access: Access) {
-  const nav = h(
-    "nav",
-    { "aria-label": "Views" },
-    h(
-      "ul",
-      {},
-      ...Object.entries(views)
-        .filter(([, view]) => !view.everywhere || isEverywhere())
-        .map(([name, view]) => h("li", {}, link([name], view.title))),
-    ),
-    h("h2", {}, "Resources"),
-    h("ul", {}, ...listed().map((kind) => h("li", {}, link([kind.name], title(kind.plural))))),
+  const item = (page: string, text: string) => h("li", {}, link([page], icon(page), text));
+  const pages = Object.entries(views).filter(([, view]) => !view.everywhere || isEverywhere());
+  nav.append(
+    h("ul", {}, ...pages.map(([name, view]) => item(name, view.title))),
+    h("p", { class: "group" }, "Resources"),
+    h("ul", { "aria-label": "Resources" }, ...listed().map((kind) => item(kind.name, title(kind.plural)))),
+    draftList,
   );
   const find = button("Search", search, { class: "find" });
   find.append(h("kbd", {}, "/"));
-  document.body.append(
-    h(
-      "div",
-      { class: "shell" },
-      h(
-        "div",
-        { class: "side" },
-        h("a", { class: "brand", href: "#/overview" }, "DGate"),
-        find,
-        nav,
-        who(access),
-      ),
-      main,
-    ),
+  const side = h(
+    "header",
+    { class: "side" },
+    h("a", { class: "brand", href: "#/overview" }, "DGate"),
+    namespaces.element,
+    find,
+    nav,
+    who(access),
   );
-  addEventListener("hashchange", () => show(nav));
+  document.body.append(h("div", { class: "shell" }, connectionBanner(), side, main));
+  addEventListener("hashchange", () => location.hash !== address && show());
   addEventListener("keydown", key);
   addEventListener("beforeunload", (e) => {
-    if (shown?.unsaved?.()) e.preventDefault();
+    if ([shown, ...drafts.values()].some((view) => view?.unsaved?.())) e.preventDefault();
   });
-  show(nav);
+  show();
+}
+
+function connectionBanner(): HTMLElement {
+  const banner = h("div", { class: "offline", role: "alert" });
+  onConnection((connected) => {
+    if (connected) {
+      fill(banner);
+      namespaces.refresh();
+    } else {
+      fill(
+        banner,
+        h("b", {}, `The server has not responded since ${clock(new Date())}.`),
+        " This page may be out of date. Reconnecting …",
+      );
+    }
+  });
+  return banner;
+}
+
+/** Shows the same page for another namespace. From a resource of a different one, it goes to the list. */
+function switched() {
+  const [name = "", namespace] = pathOf(address);
+  const elsewhere =
+    kindOf(name)?.keys[0] === "namespace" && namespace && scope() && ![scope(), "+"].includes(namespace);
+  if (elsewhere) location.hash = href(name === "document" ? "collection" : name);
+  else show();
+}
+
+function pathOf(hash: string): string[] {
+  try {
+    return hash.split("/").slice(1).map(decodeURIComponent);
+  } catch {
+    return [hash]; // malformed, so no page has this name
+  }
 }
 
 function who(access: Access): HTMLElement {
@@ -101,28 +136,44 @@ function key(e: KeyboardEvent) {
   }
 }
 
-function show(nav: HTMLElement) {
-  if (location.hash === address && shown) return;
-  if (shown?.unsaved?.() && !confirm("Discard unsaved changes?")) {
+function show() {
+  if (shown?.resume) {
+    if (shown.unsaved?.() || isWaiting(address)) drafts.set(address, shown);
+  } else if (shown?.unsaved?.() && !confirm("Discard unsaved changes?")) {
     history.replaceState(null, "", address);
     return;
   }
-  address = location.hash;
-  const path = address.split("/").slice(1).map(decodeURIComponent);
   shown?.close?.();
-  shown = open(path);
+  address = location.hash;
+  const path = pathOf(address),
+    draft = drafts.get(address);
+  drafts.delete(address);
+  for (const [hash, view] of drafts) if (!view.unsaved?.() && !isWaiting(hash)) drafts.delete(hash);
+  shown = draft ?? open(path);
   fill(main, shown.element);
+  draft?.resume?.();
   main.scrollTop = 0;
   document.title = `${shown.title} · DGate`;
+  namespaces.refresh();
+  const links = [...drafts].map(([hash, view]) =>
+    h("li", {}, h("a", { href: hash, title: "Unsaved draft" }, view.title)),
+  );
+  fill(
+    draftList,
+    ...(links.length
+      ? [h("p", { class: "group" }, "Unsaved"), h("ul", { "aria-label": "Unsaved drafts" }, ...links)]
+      : []),
+  );
+  const current = path[0] === "document" ? "collection" : path[0] || "overview";
   for (const a of nav.querySelectorAll("a")) {
-    if (a.hash === `#/${path[0] || "overview"}`) a.setAttribute("aria-current", "page");
+    if (a.hash === href(current)) a.setAttribute("aria-current", "page");
     else a.removeAttribute("aria-current");
   }
   nav.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
 }
 
 function open([name = "overview", ...rest]: string[]): View {
-  const view = views[name || "overview"];
+  const view = Object.hasOwn(views, name || "overview") && views[name || "overview"];
   if (view) return view.open(rest);
   const kind = kindOf(name);
   if (!kind)

@@ -39,7 +39,7 @@ export class Code {
     };
     this.area = h("textarea", {
       "data-at": at,
-      "aria-label": at,
+      "aria-label": "Code",
       class: "source-text",
       spellcheck: "false",
       autocomplete: "off",
@@ -58,6 +58,12 @@ export class Code {
     );
     if (!("highlights" in CSS)) this.element.classList.add("plain");
     new ResizeObserver(this.draw).observe(this.element);
+    this.measure();
+  }
+
+  /** Shows another text, without reporting an edit. */
+  load(text: string) {
+    this.area.value = text;
     this.measure();
   }
 

@@ -16,7 +16,7 @@ export function indenting(area: HTMLTextAreaElement) {
   let leaving = false;
   area.addEventListener("blur", () => (leaving = false));
   area.addEventListener("keydown", (e) => {
-    if (e.defaultPrevented || e.isComposing || e.key === "Shift") return;
+    if (area.readOnly || e.defaultPrevented || e.isComposing || e.key === "Shift") return;
     const left = leaving;
     leaving = e.key === "Escape";
     if (e.key !== "Tab" || left || e.ctrlKey || e.metaKey || e.altKey) return;

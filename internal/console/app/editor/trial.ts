@@ -1,6 +1,7 @@
-import { ApiError, api, data } from "../shared/api.ts";
+import { ApiError, api, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h } from "../shared/dom.ts";
 import { count, took } from "../shared/format.ts";
+import { warningLines } from "../shared/notice.ts";
 import type { Resource } from "../shared/registry.ts";
 import { type Step, stepList } from "../shared/steps.ts";
 import { list } from "../shared/store.ts";
@@ -21,7 +22,11 @@ interface Answer {
   route?: string;
   ownRoute?: boolean;
   sent: string[];
+  warnings: string[];
 }
+
+/** The fields of the last test request of each module, by its address. Saving a module creates a new Trial. */
+const typed = new Map<string, { values: string[]; skipGuards: boolean }>();
 
 /** Trial sends a request through the module as it is typed. Nothing is saved, and nobody else gets a request. */
 export class Trial {
@@ -31,7 +36,6 @@ export class Trial {
   private readonly method = h("input", {
     "aria-label": "Method",
     value: "GET",
-    list: "methods",
     class: "method",
   });
   private readonly url = h("input", {
@@ -42,7 +46,11 @@ export class Trial {
   });
   private readonly headers = text("Headers, one per line", "Accept: text/html");
   private readonly body = text("Body", "");
-  private readonly upstream = text("Mock response for upstreams and fetch", "Leave empty to echo the request as JSON");
+  private readonly upstream = text(
+    "Mock response for upstreams and fetch",
+    "Leave empty to echo the request as JSON",
+  );
+  private readonly skipGuards = h("input", { type: "checkbox" });
   private readonly answer = h("div", { class: "answer", role: "status" });
   private asking = new AbortController();
 
@@ -52,7 +60,7 @@ export class Trial {
     const run = button("Run", () => void this.run(), { title: "Ctrl+Enter" });
     this.element = h(
       "section",
-      { class: "trial", "aria-label": "Test request" },
+      { class: "trial card", "aria-label": "Test request" },
       h("h2", {}, "Test request"),
       h("div", { class: "trial-line" }, this.method, this.url, run),
       h(
@@ -61,15 +69,30 @@ export class Trial {
         h("summary", { class: "muted" }, "Headers, body, upstreams"),
         ...[this.headers, this.body, this.upstream].map((area) => h("label", {}, area.title, area)),
       ),
+      h("label", { class: "inline" }, this.skipGuards, "Skip authentication and IP policies"),
       h(
         "p",
         { class: "help" },
-        "Runs the unsaved code in memory, against a copy of the namespace. Nothing is saved or sent; each secret's value is its name.",
+        "Runs the unsaved code in memory, against a copy of the namespace. Nothing is saved or sent; each secret's value is its name, and a JWT's signature is not checked.",
       ),
       this.answer,
     );
     for (const element of [this.element, code.area]) element.addEventListener("keydown", (e) => this.key(e));
-    void this.suggest();
+    if (!this.remember()) void this.suggest();
+  }
+
+  /** Keeps what is typed for the next Trial on this page, and reports whether an earlier one left something. */
+  private remember(): boolean {
+    const fields = [this.method, this.url, this.headers, this.body, this.upstream],
+      page = location.hash,
+      last = typed.get(page);
+    this.element.addEventListener("input", () =>
+      typed.set(page, { values: fields.map((f) => f.value), skipGuards: this.skipGuards.checked }),
+    );
+    if (!last) return false;
+    fields.forEach((field, i) => (field.value = last.values[i]!));
+    this.skipGuards.checked = last.skipGuards;
+    return true;
   }
 
   private key(e: KeyboardEvent) {
@@ -106,8 +129,13 @@ export class Trial {
         headers: this.headers.value.split("\n").filter((line) => line.trim()),
         body: this.body.value,
       };
-      const body = { module: this.module(), request, upstream: this.upstream.value };
-      this.show(await data<Answer>(api("module-test"), { method: "POST", body, signal }));
+      const body = {
+        module: this.module(),
+        request,
+        upstream: this.upstream.value,
+        skipGuards: this.skipGuards.checked,
+      };
+      this.show(await withWarnings<Answer>(api("module-test"), { method: "POST", body, signal }));
     } catch (e) {
       if (signal.aborted) return;
       const problems =
@@ -127,13 +155,14 @@ export class Trial {
         String(a.status),
         h("span", {}, took(a.took)),
       ),
+      ...warningLines(a.warnings),
       failed && h("p", {}, this.line(a.reason!)),
-      a.broken &&
-        h("p", { class: "bad" }, "The response was aborted: a hook failed after it had started."),
-      a.ownRoute && h("p", { class: "muted" }, "No route uses this module, so the test used a temporary one."),
+      a.broken && h("p", { class: "bad" }, "The response was aborted: a hook failed after it had started."),
+      a.ownRoute &&
+        h("p", { class: "muted" }, "No route uses this module, so the test used a temporary one."),
       h(
         "pre",
-        { class: "answer-body" },
+        { class: "answer-body", tabindex: 0 },
         a.body || (a.size ? `${count(a.size, "byte")} of binary data` : "No body"),
       ),
       part(

@@ -20,7 +20,7 @@ export function withText(kind: Kind, resource: Resource): Resource {
 export function showText(text: string) {
   const dialog = h(
     "dialog",
-    { on: { close: () => dialog.remove() } },
+    { "aria-label": "New credential", on: { close: () => dialog.remove() } },
     h("h2", {}, "Copy this value now"),
     h("p", { class: "muted" }, "It is not stored, and cannot be shown again."),
     h("pre", { class: "bearer" }, text),

@@ -49,7 +49,12 @@ const forms = [
 /** Shows a change before it is made: what differs, as a resource file, and as the command that does the same. */
 export class Preview {
   readonly element: HTMLElement;
-  private readonly body = h("div", { class: "preview-body", tabindex: 0, role: "group", "aria-label": "Preview" });
+  private readonly body = h("div", {
+    class: "preview-body",
+    tabindex: 0,
+    role: "group",
+    "aria-label": "Preview",
+  });
   private readonly warnings = h("div", { "aria-live": "polite" });
   private readonly copy = copyButton(() => this.body.textContent ?? "");
   private form: (typeof forms)[number][0];
@@ -89,7 +94,8 @@ export class Preview {
       file: resourceFile(kind.plural, payload ? { ...fields, payloadFile: codeFile(after) } : fields),
       command: saveCommand(kind, after, result?.action === "changed" ? before : undefined),
     };
-    if (result) this.difference = h("div", {}, differences(before ? withDetails(result, before, after) : result));
+    if (result)
+      this.difference = h("div", {}, differences(before ? withDetails(result, before, after) : result));
     fill(this.warnings, ...warningLines(warnings));
     this.draw();
   }

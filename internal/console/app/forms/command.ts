@@ -18,7 +18,8 @@ export function deleteCommand(kind: Kind, resource: Resource): string {
 
 function start(kind: Kind, verb: string, resource: Resource): string[] {
   // Also for "default", because the user's CLI may be configured for another namespace.
-  const namespace = kind.keys.length > 1 && resource.namespace ? ["-n", quote(String(resource.namespace))] : [];
+  const namespace =
+    kind.keys.length > 1 && resource.namespace ? ["-n", quote(String(resource.namespace))] : [];
   const inside = kind.keys.slice(1, -1).map((key) => quote(`${key}=${resource[key]}`)); // the collection of a document
   // A bare id such as --all or a=b would be read as a flag or a field.
   const name = nameOf(kind, resource) || "NAME";

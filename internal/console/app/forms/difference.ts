@@ -34,7 +34,13 @@ export function differences(result: Result): HTMLElement {
       const field = fieldOf(result, name);
       const shown = d.lines ? code(d.lines) : values(field, d.old, d.new);
       return [
-        h("dt", {}, field ? labelOf(field) : name, " ", h("code", {}, d.field.slice(name.length).replace(/^\./, ""))),
+        h(
+          "dt",
+          {},
+          field ? labelOf(field) : name,
+          " ",
+          h("code", {}, d.field.slice(name.length).replace(/^\./, "")),
+        ),
         shown.length ? h("dd", {}, ...shown) : h("dd", { class: "muted" }, hidden),
       ];
     }),

@@ -1,15 +1,17 @@
 import type { FieldError } from "../shared/api.ts";
 import { h } from "../shared/dom.ts";
-import { duration } from "../shared/format.ts";
 import { parse } from "../shared/json.ts";
-import type { Field, Resource } from "../shared/registry.ts";
+import { type Field, labelOf } from "../shared/registry.ts";
 import { area } from "./area.ts";
-import { sourceEditor } from "./source.ts";
-import { redacted } from "./values.ts";
+import { readable, redacted, scalar } from "./values.ts";
 
 /** The control of a field. What it has marks with `data-at` where in the resource it is, for mistakes. */
 export interface Control {
   element: HTMLElement;
+  /** The element holds several inputs, each with its own label. */
+  group?: boolean;
+  /** The element includes its labels and help. */
+  labelled?: boolean;
   /** The value for the API, `undefined` if nothing is there. It throws an `Unreadable`. */
   value(): unknown;
   /** Shows its mistakes itself; none if there are none any more. */
@@ -28,17 +30,12 @@ export class Unreadable extends Error {
   }
 }
 
-/** Makes the control that fits the type of a field. `resource` is what the form says now. */
-export function control(
-  field: Field,
-  at: string,
-  value: unknown,
-  changed: () => void,
-  resource: () => Resource,
-): Control {
+/** Makes the control that fits the type of a field. */
+export function plainControl(field: Field, at: string, value: unknown, changed: () => void): Control {
   switch (field.type) {
     case "strings":
       return textList(at, (value ?? []) as string[], changed, {
+        label: labelOf(field),
         refers: field.refers,
         placeholder: field.default,
       });
@@ -46,26 +43,44 @@ export function control(
       return check(at, value === true, changed);
     case "json":
       return json(at, value, changed);
-    case "bytes":
-      return sourceEditor(at, value as string | undefined, changed, resource);
     case "duration":
-      return line(at, typeof value === "number" && value ? duration(value) : "", changed, {
-        placeholder: "such as 500ms or 5s",
+      return line(at, value ? scalar(readable(field, value)) : "", changed, {
+        class: "short",
+        placeholder: field.default ?? "such as 5s",
       });
     case "int":
-      return int(at, value as number | undefined, changed, field.default);
+      return int(at, value, changed, field.default);
     case "ints":
       return intList(at, (value ?? []) as number[], changed);
     case "time":
       return line(at, (value as string) ?? "", changed, { placeholder: "such as 2030-12-31T18:00:00Z" });
-    default:
-      return field.secret
-        ? secret(at, value === redacted, changed)
-        : line(at, (value as string) ?? "", changed, {
-            list: field.refers && `names-${field.refers}`,
-            placeholder: field.default,
-          });
   }
+  const text = (value as string | undefined) ?? "";
+  if (field.secret) return secret(at, text, changed);
+  if (field.choices) return select(field, at, text, changed);
+  if (field.quiet || text.includes("\n")) return lines(at, text, changed); // an input would drop the line breaks
+  return line(at, text, changed, {
+    list: field.refers && `names-${field.refers}`,
+    placeholder: field.default,
+  });
+}
+
+function select(field: Field, at: string, value: string, changed: () => void): Control {
+  const options = new Set([field.default ?? "", ...field.choices!, ...(value ? [value] : [])]);
+  const element = h(
+    "select",
+    { "data-at": at, class: "short", on: { change: changed } },
+    ...[...options].map((option) =>
+      h("option", { value: option, selected: option === value }, option || "–"),
+    ),
+  );
+  return { element, value: () => element.value || undefined };
+}
+
+function lines(at: string, value: string, changed: () => void): Control {
+  const element = area(at, value, changed, 3);
+  const start = element.value; // with normalized line breaks
+  return { element, value: () => (element.value === start ? value : element.value) || undefined };
 }
 
 /** A text on one line; none is no value. */
@@ -86,21 +101,18 @@ export function line(
   return { element, value: () => element.value.trim() || undefined };
 }
 
-export function int(
-  at: string,
-  value: number | undefined,
-  changed: () => void,
-  placeholder?: string,
-): Control {
-  const element = h("input", {
-    "data-at": at,
-    type: "number",
-    class: "short",
-    value: value ?? "",
-    placeholder,
-    on: { input: changed },
-  });
-  return { element, value: () => (element.value === "" ? undefined : element.valueAsNumber) };
+/** An integer of any size. A number input would round it, and read a typo as an empty field. */
+export function int(at: string, value: unknown, changed: () => void, placeholder?: string): Control {
+  const text = line(at, scalar(value), changed, { class: "short", placeholder });
+  return {
+    element: text.element,
+    value() {
+      const digits = text.value() as string | undefined;
+      if (digits === undefined) return undefined;
+      if (!/^-?\d+$/.test(digits)) throw new Unreadable(at, "must be an integer");
+      return parse(String(BigInt(digits)));
+    },
+  };
 }
 
 /** Integers on one line, separated by commas. */
@@ -127,7 +139,7 @@ export function textList(
   at: string,
   values: string[],
   changed: () => void,
-  { refers, placeholder }: { refers?: string | undefined; placeholder?: string | undefined } = {},
+  { label, refers, placeholder }: { label: string; refers?: string; placeholder?: string },
 ): Control {
   const element = h("div", { class: "text-list" });
   const inputs = () => [...element.children] as HTMLInputElement[];
@@ -137,7 +149,7 @@ export function textList(
       spellcheck: "false",
       autocomplete: "off",
       list: refers && `names-${refers}`,
-      placeholder: values.length ? undefined : placeholder,
+      placeholder: inputs().length ? "Add another" : placeholder,
       on: {
         input: () => {
           if (inputs().at(-1)!.value) add("");
@@ -166,11 +178,12 @@ export function textList(
   const number = () =>
     inputs().forEach((input, i) => {
       input.setAttribute("data-at", `${at}[${i}]`);
-      input.setAttribute("aria-label", `${at} ${i + 1}`);
+      input.setAttribute("aria-label", `${label} ${i + 1}`);
     });
   for (const value of [...values, ""]) add(value);
   return {
     element,
+    group: true,
     value() {
       const filled = inputs().filter((input) => input.value.trim());
       filled.forEach((input, i) => input.setAttribute("data-at", `${at}[${i}]`)); // as the server counts them
@@ -201,8 +214,9 @@ export function json(at: string, value: unknown, changed: () => void): Control {
 }
 
 /** A text that the server never shows. */
-function secret(at: string, stored: boolean, changed: () => void): Control {
-  const element = area(at, "", changed, 1);
+function secret(at: string, value: string, changed: () => void): Control {
+  const stored = value === redacted;
+  const element = area(at, stored ? "" : value, changed, 1);
   element.placeholder = stored ? "Stored, and never shown. Type to replace it." : "";
   return { element, value: () => element.value || (stored ? redacted : undefined) };
 }

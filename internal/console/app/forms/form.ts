@@ -1,10 +1,17 @@
 import type { FieldError } from "../shared/api.ts";
 import { fill, h } from "../shared/dom.ts";
-import type { Field, Kind, Resource } from "../shared/registry.ts";
-import { list } from "../shared/store.ts";
-import { control, type Control, Unreadable } from "./fields.ts";
-import { policyList, row } from "./policies.ts";
+import { type Field, type Kind, labelOf, type Resource } from "../shared/registry.ts";
+import { type Control, plainControl, Unreadable } from "./fields.ts";
+import { methodPicker } from "./methods.ts";
+import { policyList } from "./policies.ts";
+import { proxyForm } from "./proxy.ts";
+import { createButton, suggestNames } from "./references.ts";
+import { row } from "./row.ts";
+import { sourceEditor } from "./source.ts";
 import { written } from "./values.ts";
+
+/** Optional fields that a form shows even while they are empty. The others are under "More". */
+const prominent = ["hosts", "methods", "plan", "namespaces", "expiresAt", "use", "proxy"];
 
 /** A form for a resource of any kind, made of what the registry says of its fields. */
 export class Form {
@@ -14,34 +21,47 @@ export class Form {
 
   /** `stored` tells that the resource exists, so that what names it is fixed. */
   constructor(kind: Kind, resource: Resource, stored: boolean, changed: () => void) {
-    const given = written(kind, resource);
     this.controls = kind.fields.map((field) => [
       field,
-      field.name === "use"
-        ? policyList("use", resource.use, changed)
-        : control(field, field.name, resource[field.name], changed, () => this.value()),
+      controlOf(field, resource[field.name], changed, () => this.value()),
     ]);
-    const rows = new Map(
-      this.controls.map(([field, { element }]) => {
-        if (stored && kind.keys.includes(field.name)) element.setAttribute("readonly", "");
-        return [field, fieldRow(field, element)];
-      }),
-    );
-    const first = (f: Field) => f.required || f.name in given || f.refers || ["methods", "use"].includes(f.name);
-    const rest = kind.fields.filter((f) => !first(f));
+    const given = written(kind, resource);
+    const namespace = () =>
+      String(this.controls.find(([f]) => f.name === "namespace")?.[1].value() ?? resource.name ?? "default");
+    const isKey = (f: Field) => kind.keys.includes(f.name);
+    const rank = (f: Field) => (isKey(f) ? 0 : f.name === "proxy" ? 2 : 1);
+    const shown = this.controls.filter(([f]) => !(stored && isKey(f))).sort(([a], [b]) => rank(a) - rank(b));
+    const first = (f: Field) => f.required || f.name in given || f.refers || prominent.includes(f.name);
+    const fieldRow = ([field, control]: [Field, Control]) => {
+      const input = () => (control.element.lastElementChild ?? control.element) as HTMLInputElement;
+      return row(
+        field,
+        control,
+        field.refers && !isKey(field) && createButton(field.refers, input, namespace),
+      );
+    };
+    const rest = shown.filter(([f]) => !first(f));
     this.element = h(
       "form",
       { class: "form", on: { submit: (e) => e.preventDefault() } },
-      ...kind.fields.filter(first).map((f) => rows.get(f)),
+      ...shown.filter(([f]) => first(f)).map(fieldRow),
       rest.length > 0 &&
         h(
           "details",
-          { class: "more" },
-          h("summary", {}, `More: ${rest.map((f) => f.name).join(", ")}`),
-          ...rest.map((f) => rows.get(f)),
+          { class: "section more" },
+          h("summary", {}, "More ", h("span", { class: "muted" }, rest.map(([f]) => labelOf(f)).join(", "))),
+          ...rest.map(fieldRow),
         ),
-      ...suggestions(kind),
     );
+    suggestNames(this.element, kind, namespace);
+  }
+
+  /** Puts the cursor into the first empty field. */
+  focus() {
+    if (this.element.contains(document.activeElement)) return;
+    [...this.element.querySelectorAll<HTMLInputElement>("input, textarea")]
+      .find((input) => !input.value)
+      ?.focus();
   }
 
   /** What the form says, for the API. What cannot be read is marked, and thrown. */
@@ -62,7 +82,8 @@ export class Form {
   /** Lets people only read. */
   lock() {
     this.element.classList.add("locked");
-    for (const control of this.element.elements) control.setAttribute("disabled", "");
+    for (const control of this.element.elements)
+      control.setAttribute(control.matches("textarea, input:not([type])") ? "readonly" : "disabled", "");
   }
 
   /** Shows mistakes at their fields, in place of the help, and returns those that have no field here. */
@@ -89,7 +110,7 @@ export class Form {
       this.helps.set(help, [...help.childNodes]);
       fill(help);
     }
-    help.append(h("span", { class: "bad" }, `${mistake.field.split(".").at(-1)} ${mistake.problem}`), " ");
+    help.append(h("span", { class: "bad" }, `${subject(mistake, place)} ${mistake.problem}`), " ");
     for (let outer = place.closest("details"); outer; outer = outer.parentElement!.closest("details"))
       outer.open = true;
     return true;
@@ -102,6 +123,7 @@ export class Form {
       length = 0;
     for (const element of this.element.querySelectorAll("[data-at]")) {
       const at = placeOf(element);
+      if (at === `${wanted}[0]`) return element; // the first input of a list stands for all
       if (at.length > length && wanted.startsWith(at) && /^$|^[.[]/.test(wanted.slice(at.length)))
         [best, length] = [element, at.length];
     }
@@ -119,36 +141,18 @@ function placeOf(element: Element): string {
   return (outer ? placeOf(outer) + "." : "") + element.getAttribute("data-at");
 }
 
-function fieldRow(field: Field, element: HTMLElement): HTMLElement {
-  const made = row(field.name, field.help, element, field.required);
-  if (field.name === "use" || field.type === "strings" || field.type === "bytes") {
-    // several controls: their own labels name them
-    const group = h(
-      "div",
-      { class: "field", role: "group", "aria-label": field.name },
-      h(
-        "div",
-        { class: "label" },
-        h("span", { class: field.required ? "name required" : "name" }, field.name),
-        element,
-      ),
-      made.lastChild,
-    );
-    return group;
-  }
-  return made;
+/** `resource` is what the form says now. */
+function controlOf(field: Field, value: unknown, changed: () => void, resource: () => Resource): Control {
+  if (field.name === "use") return policyList(field.name, value, changed);
+  if (field.name === "methods") return methodPicker(field.name, (value ?? []) as string[], changed);
+  if (field.name === "proxy") return proxyForm(field, value, changed);
+  if (field.type === "bytes") return sourceEditor(field.name, value as string | undefined, changed, resource);
+  return plainControl(field, field.name, value, changed);
 }
 
-/** The names that can be chosen in fields that refer to other resources. */
-function suggestions(kind: Kind): HTMLElement[] {
-  const names = new Set(kind.fields.map((f) => f.refers).filter((name) => name !== undefined));
-  if (kind.fields.some((f) => f.name === "use")) names.add("module");
-  return [...names].map((name) => {
-    const element = h("datalist", { id: `names-${name}` });
-    list(name).then(
-      (all) => fill(element, ...[...new Set(all.map((r) => r.name))].map((value) => h("option", { value }))),
-      () => undefined,
-    ); // it is only a help
-    return element;
-  });
+/** What an error is about: the rejected value, a part of a field's JSON, or the field as its label calls it. */
+function subject({ field, value }: FieldError, place: Element): string {
+  if (value) return JSON.stringify(value);
+  const inside = field.slice(placeOf(place).length).replace(/^\./, "");
+  return inside || (place.closest(".field")?.querySelector(".name")?.textContent ?? field);
 }

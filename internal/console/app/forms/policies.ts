@@ -1,13 +1,13 @@
-import { button, type Child, fill, h } from "../shared/dom.ts";
-import { type Option, policies, type Policy } from "../shared/registry.ts";
-import { check, type Control, int, json, line, textList } from "./fields.ts";
+import { button, fill, h } from "../shared/dom.ts";
+import { isNumber, isObject } from "../shared/json.ts";
+import { labelOf, type Option, policies, type Policy } from "../shared/registry.ts";
+import { policyOf, type Step } from "../shared/use.ts";
 import { area } from "./area.ts";
+import { check, type Control, int, json, line, plainControl, textList } from "./fields.ts";
+import { prose, row } from "./row.ts";
 import { sortable } from "./sortable.ts";
-import { same } from "./values.ts";
+import { same, scalar } from "./values.ts";
 import { flow } from "./yaml.ts";
-
-/** A step of a list `use`: one member names the policy and has its options. */
-type Step = { [policy: string]: unknown; when?: string; module?: string; options?: unknown };
 
 /** The policies of a resource in their order, each with a form for its options. */
 export function policyList(at: string, value: unknown, changed: () => void): Control {
@@ -52,6 +52,7 @@ export function policyList(at: string, value: unknown, changed: () => void): Con
   );
   return {
     element: h("div", {}, list, more),
+    group: true,
     value: () => (rows.length ? rows.map((row) => row.value()) : undefined),
   };
 }
@@ -61,7 +62,7 @@ function takesText(name: string): boolean {
 }
 
 function policyRow(step: Step, open: boolean, changed: () => void, remove: () => void) {
-  const name = "module" in step ? "module" : (Object.keys(step).find((key) => key !== "when") ?? "");
+  const name = policyOf(step);
   const policy = policies.find((p) => p.name === name),
     summary = h("span", { class: "muted path" });
   const update = () => {
@@ -101,7 +102,7 @@ function policyRow(step: Step, open: boolean, changed: () => void, remove: () =>
       h("summary", {}, h("b", {}, name), summary),
       h("p", { class: "help" }, ...prose(policy?.help ?? "Runs the hooks of a module.")),
       ...options.rows,
-      row("when", "When the policy runs.", when.element),
+      row({ name: "when", label: "Condition", help: "When the policy runs." }, when),
     ),
     button("Remove", remove, { class: "quiet", "aria-label": `Remove ${name}` }),
   );
@@ -113,10 +114,9 @@ function policyRow(step: Step, open: boolean, changed: () => void, remove: () =>
 function brief(name: string, step: Step): string {
   if (name === "module") return [step.module, step.when && `when ${step.when}`].filter(Boolean).join(" ");
   const options = step[name];
-  const texts =
-    typeof options === "object" && options
-      ? Object.entries(options).map(([key, v]) => `${key}: ${typeof v === "string" ? v : flow(v)}`)
-      : [String(options ?? "")];
+  const texts = isObject(options)
+    ? Object.entries(options).map(([key, v]) => `${key}: ${typeof v === "string" ? v : flow(v)}`)
+    : [scalar(options ?? "")];
   return [...texts, step.when && `when ${step.when}`].filter(Boolean).join(" · ");
 }
 
@@ -125,8 +125,8 @@ function moduleForm(step: Step, changed: () => void) {
     options = json("options", step.options, changed);
   return {
     rows: [
-      row("module", "Name of the module.", module.element),
-      row("options", "The value of ctx.options, as JSON.", options.element),
+      row({ name: "module", help: "Name of the module." }, module),
+      row({ name: "options", help: "The value of ctx.options, as JSON." }, options),
     ],
     value: (): Step => ({
       module: (module.value() as string) ?? "",
@@ -140,7 +140,12 @@ function policyForm(name: string, policy: Policy | undefined, value: unknown, ch
     const text = policy?.takesString ? area(name, String(value ?? ""), changed, 3) : undefined;
     const any = json(name, value, changed);
     return {
-      rows: [row(name, policy ? `Example: ${policy.example}` : "As JSON.", text ?? any.element)],
+      rows: [
+        row(
+          { name, help: policy ? `Example: ${policy.example}` : "As JSON." },
+          text ? { element: text } : any,
+        ),
+      ],
       value: (): Step => ({ [name]: text ? text.value : any.value() }),
     };
   }
@@ -154,12 +159,7 @@ function policyForm(name: string, policy: Policy | undefined, value: unknown, ch
   }));
   return {
     rows: controls.map(({ option, control }) =>
-      row(
-        option.name,
-        option.help + (option.default ? ` Default: ${option.default}.` : ""),
-        control.element,
-        option.required,
-      ),
+      row({ ...option, help: option.help + (option.default ? ` Default: ${option.default}.` : "") }, control),
     ),
     value: (): Step => ({
       [name]: Object.fromEntries([
@@ -175,14 +175,18 @@ function policyForm(name: string, policy: Policy | undefined, value: unknown, ch
 /** The control that fits the type of an option, which is given in words. */
 function optionControl(option: Option, at: string, value: unknown, changed: () => void): Control {
   // A checkbox omits false, so it cannot turn off an option that is on by default.
-  if (option.type === "bool" && option.default !== "true" && (value === undefined || typeof value === "boolean"))
+  if (
+    option.type === "bool" &&
+    option.default !== "true" &&
+    (value === undefined || typeof value === "boolean")
+  )
     return check(at, value === true, changed);
-  if (option.type === "integer" && (value === undefined || typeof value === "number"))
-    return int(at, value as number, changed);
-  if (option.type.includes("list of string")) {
-    const list = textList(at, [value ?? []].flat() as string[], changed);
+  if (option.type === "integer" && (value === undefined || isNumber(value))) return int(at, value, changed);
+  const items = [value ?? []].flat();
+  if (option.type.includes("list of string") && items.every((item) => typeof item === "string")) {
+    const list = textList(at, items, changed, { label: labelOf(option) });
     return {
-      element: list.element,
+      ...list,
       value: () => {
         const texts = list.value() as string[] | undefined;
         const single = texts?.length === 1 && !Array.isArray(value) && option.type !== "list of string";
@@ -190,22 +194,15 @@ function optionControl(option: Option, at: string, value: unknown, changed: () =
       },
     };
   }
-  if (["string", "duration", "size"].includes(option.type) && typeof value !== "object")
-    return line(at, String(value ?? ""), changed);
+  if (
+    ["string", "duration", "size"].includes(option.type) &&
+    (value === undefined || typeof value === "string")
+  )
+    return plainControl(
+      { ...option, type: "string", default: undefined, quiet: /\bPEM\b/.test(option.help) },
+      at,
+      value,
+      changed,
+    );
   return json(at, value, changed);
-}
-
-/** A field with its name and help; mistakes take the place of the help. */
-export function row(name: string, help: string, element: HTMLElement, required = false): HTMLElement {
-  return h(
-    "div",
-    { class: "field" },
-    h("label", {}, h("span", { class: required ? "name required" : "name" }, name), element),
-    h("p", { class: "help" }, ...prose(help)),
-  );
-}
-
-/** A help text; what is between backticks is code. */
-function prose(text: string): Child[] {
-  return text.split("`").map((part, i) => (i % 2 ? h("code", {}, part) : part));
 }

@@ -2,8 +2,9 @@ import { Code } from "../editor/code.ts";
 import { Completion } from "../editor/completion.ts";
 import { Mistakes } from "../editor/mistakes.ts";
 import { Trial } from "../editor/trial.ts";
-import { h } from "../shared/dom.ts";
+import { button, h } from "../shared/dom.ts";
 import type { Resource } from "../shared/registry.ts";
+import { type Bundle, readBundle } from "./bundle.ts";
 import type { Control } from "./fields.ts";
 import { decodeText, encodeText } from "./values.ts";
 
@@ -14,7 +15,10 @@ export function sourceEditor(
   changed: () => void,
   module: () => Resource,
 ): Control {
-  const code = new Code(at, base64 ? decodeText(base64) : "", changed);
+  const text = base64 ? decodeText(base64) : "";
+  const bundle = readBundle(text);
+  const code = new Code(at, bundle?.source?.text ?? bundle?.script ?? text, changed);
+  code.area.readOnly = bundle?.source !== undefined;
   const mistakes = new Mistakes(code);
   const keys = h(
     "p",
@@ -23,18 +27,50 @@ export function sourceEditor(
   );
   code.area.setAttribute("aria-describedby", keys.id);
   const completion = new Completion(code);
-  const start = code.area.value; // which has other line ends, if the source is from Windows
+  let start = code.area.value; // which has other line ends, if the source is from Windows
+  const editBundle = () => {
+    code.load(bundle!.script);
+    start = code.area.value;
+    code.area.readOnly = false;
+    code.area.focus();
+  };
   return {
     element: h(
       "div",
       { class: "source" },
+      bundle && bundleNote(bundle, editBundle),
       h("div", { class: "code-place" }, code.element, completion.element),
       mistakes.element,
       mistakes.said,
       keys,
     ),
+    group: true,
     value: () => (code.area.value === start ? base64 : encodeText(code.area.value) || undefined),
     beside: () => new Trial(code, module).element,
     show: (found) => mistakes.show(found, String(module().name ?? "")),
   };
+}
+
+/** Explains why a bundle's source cannot be edited here: the server has no node_modules to build it with. */
+function bundleNote({ source, imports }: Bundle, editBundle: () => void): HTMLElement {
+  const names =
+    imports.slice(0, 5).join(", ") + (imports.length > 5 ? ` and ${imports.length - 5} more` : "");
+  const aboutBundle = `This is a generated bundle${names && ` of ${names}`}. The next deployment replaces edits made here.`;
+  if (!source) return h("p", { class: "callout" }, aboutBundle, " Deploy it again to see its source.");
+  const edit = () => {
+    note.replaceChildren(aboutBundle);
+    editBundle();
+  };
+  const note = h(
+    "p",
+    { class: "callout" },
+    h(
+      "span",
+      {},
+      h("b", {}, source.name),
+      ` was bundled${names && ` with ${names}`}. To change it, edit the file and deploy it again.`,
+    ),
+    button("Edit the bundle", edit, { class: "add" }),
+  );
+  return note;
 }

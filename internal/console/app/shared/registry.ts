@@ -83,6 +83,9 @@ export function labelOf({ name, label }: { name: string; label?: string }): stri
   if (label) return label;
   const words = name.replaceAll(/[A-Z]/g, " $&").replaceAll("_", " ").toLowerCase();
   return title(
-    words.replaceAll(/\b(ca|id|ip|json|jwks|pkce|tls|ttl|uri|url)(s?)\b/g, (_, word: string, s: string) => word.toUpperCase() + s),
+    words.replaceAll(
+      /\b(ca|id|ip|json|jwks|pkce|tls|ttl|uri|url)(s?)\b/g,
+      (_, word: string, s: string) => word.toUpperCase() + s,
+    ),
   );
 }

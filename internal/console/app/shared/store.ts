@@ -10,7 +10,9 @@ const order = new Intl.Collator("en", { numeric: true });
 /** The resources of a kind in a namespace, or in all for "*", sorted by name. */
 export async function list(of: Kind | string, namespace = scope() || "*"): Promise<Resource[]> {
   const kind = typeof of === "string" ? kindOf(of)! : of;
-  const all = await exactData<Resource[]>(`${api(kind.name)}?namespace=${kind.keys.length > 1 ? encodeURIComponent(namespace) : "*"}`);
+  const all = await exactData<Resource[]>(
+    `${api(kind.name)}?namespace=${kind.keys.length > 1 ? encodeURIComponent(namespace) : "*"}`,
+  );
   return all.sort((a, b) => order.compare(nameOf(kind, a), nameOf(kind, b)));
 }
 
@@ -70,7 +72,7 @@ async function documentsOf(collection: Resource): Promise<Dependent[]> {
   const kind = kindOf("document")!,
     name = nameOf(kindOf("collection")!, collection),
     all: Resource[] = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const page = await documents([String(collection.namespace), name], all.length);
     all.push(...page);
     more = page.length === pageSize;
@@ -87,5 +89,8 @@ export function references(kind: Kind, resource: Resource): string[] {
   const inFields = kind.fields.flatMap((field) =>
     field.refers ? [resource[field.name] ?? []].flat().map((name) => `${field.refers}/${name}`) : [],
   );
-  return [...inFields, ...stepsOf(resource).flatMap((step) => (step.module ? [`module/${step.module}`] : []))];
+  return [
+    ...inFields,
+    ...stepsOf(resource).flatMap((step) => (step.module ? [`module/${step.module}`] : [])),
+  ];
 }

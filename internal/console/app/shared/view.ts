@@ -8,6 +8,8 @@ export interface View {
   close?(): void;
   /** Whether something was typed that would be lost. */
   unsaved?(): boolean;
+  /** Continues after `close`. A view that has this is kept as a draft if it is left with unsaved changes. */
+  resume?(): void;
 }
 
 /** The head of a view: its title, and what can be done there. */

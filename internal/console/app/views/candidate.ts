@@ -4,6 +4,7 @@ import { button, fill, h } from "../shared/dom.ts";
 import { pathOf } from "../shared/registry.ts";
 import { clock, count, percent } from "../shared/format.ts";
 import { fail, tell } from "../shared/notice.ts";
+import { inScope } from "../shared/scope.ts";
 import { empty, type View } from "../shared/view.ts";
 import { facts } from "../shared/facts.ts";
 
@@ -63,7 +64,7 @@ export function candidate(): View {
   const ask = async () => {
     clearTimeout(timer);
     try {
-      const reports = await data<Report[]>("candidates");
+      const reports = (await data<Report[]>("candidates")).filter((r) => !r.namespace || inScope(r.namespace));
       if (closed) return;
       if (!reports.length) fill(body, none());
       else fill(body, ...reports.reverse().flatMap((r) => [summary(r, actions(r)), findings(r), undecided(r)]));
@@ -74,7 +75,7 @@ export function candidate(): View {
     timer = setTimeout(ask, pause);
   };
   const actions = (r: Report) =>
-    mayWrite() &&
+    mayWrite(r.namespace ?? "*") &&
     h(
       "div",
       { class: "filters" },
@@ -152,7 +153,7 @@ function summary(r: Report, actions: HTMLElement | false): HTMLElement {
   }[r.state];
   return h(
     "section",
-    { class: "next" },
+    { class: "next card" },
     h("p", { class: "verdict" }, verdict(r)),
     facts([
       [
@@ -177,7 +178,7 @@ function findings(r: Report): HTMLElement | false {
     r.findings.length > 0 &&
     h(
       "section",
-      {},
+      { class: "card" },
       h("h2", {}, "What would change"),
       h(
         "ol",
@@ -213,7 +214,7 @@ function undecided(r: Report): HTMLElement | false {
     all.length > 0 &&
     h(
       "section",
-      {},
+      { class: "card" },
       h("h2", {}, "Undecided"),
       h(
         "ol",

@@ -1,4 +1,5 @@
 import { data } from "../shared/api.ts";
+import { badge } from "../shared/card.ts";
 import { fill, h } from "../shared/dom.ts";
 import { took } from "../shared/format.ts";
 import { empty, head, type View } from "../shared/view.ts";
@@ -72,7 +73,7 @@ function next(status: Status): HTMLElement {
   const leader = status.members.find((m) => m.leader);
   return h(
     "section",
-    { class: "next" },
+    { class: "next card" },
     h("h2", {}, "Next steps"),
     status.next.length
       ? h("ol", {}, ...status.next.map((text) => h("li", {}, text)))
@@ -90,7 +91,7 @@ function nodes(status: Status): HTMLElement {
     numbers = ["Lag", "Applied", "Last contact"];
   return h(
     "div",
-    { class: "table" },
+    { class: "table card", tabindex: 0, role: "region", "aria-label": "Nodes" },
     h(
       "table",
       {},
@@ -110,13 +111,13 @@ function nodes(status: Status): HTMLElement {
 
 function node(m: Member): HTMLElement {
   const wrong = m.apart || m.problem || (m.storage && m.storage !== "ok" && m.storage);
-  const state = !m.reachable && !m.self ? "unreachable" : wrong || "works";
+  const state = !m.reachable && !m.self ? "unreachable" : wrong || "healthy";
   return h(
     "tr",
     {},
     h("th", { scope: "row" }, m.name || m.id, m.self && h("span", { class: "tag" }, "this node")),
     h("td", {}, m.leader ? "leader" : m.role),
-    h("td", { class: state === "works" ? "" : "bad" }, state),
+    h("td", { class: state !== "healthy" && "bad" }, state === "healthy" ? badge("Healthy", "good") : state),
     h("td", { class: "number" }, m.lag),
     h("td", { class: "number" }, m.applied),
     h("td", { class: "number" }, m.lastContact ? took(m.lastContact) : "–"),

@@ -1,92 +1,120 @@
-import { mayWrite } from "../shared/access.ts";
-import { ApiError, api, data, type FieldError, exactData } from "../shared/api.ts";
-import { button, fill, h, href, link } from "../shared/dom.ts";
-import { ago } from "../shared/format.ts";
-import { tell } from "../shared/notice.ts";
-import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
-import { head } from "../shared/view.ts";
 import { showText, withText } from "../forms/bearer.ts";
 import { apply, fieldsOf, type Operation, Preview } from "../forms/change.ts";
 import { Form, mistakeOf } from "../forms/form.ts";
-import { same } from "../forms/values.ts";
-import { remove } from "./remove.ts";
+import { finishCreating } from "../forms/references.ts";
+import { same, written } from "../forms/values.ts";
+import { mayWrite } from "../shared/access.ts";
+import { ApiError, api, exactData, type FieldError, withWarnings } from "../shared/api.ts";
+import { button, type Child, fill, h, href } from "../shared/dom.ts";
+import { isRounded } from "../shared/json.ts";
+import { tell } from "../shared/notice.ts";
+import { type Kind, keyOf, labelOf, nameOf, type Resource, title } from "../shared/registry.ts";
 
-/** How long nothing must be typed before the server is asked what it thinks. */
+/** How long nothing must be typed before the server validates the form, in milliseconds. */
 const pause = 250;
+/** How long to wait before validating again if the server could not. */
+const retryPause = 2000;
+
+/** Unsaved edits that are carried over to a newer version of a resource. */
+export interface Draft {
+  /** The edited fields. A cleared one is undefined. */
+  edits: Resource;
+  /** The labels of those that someone else has changed, too. */
+  conflicts: string[];
+}
+
+type Edit = (stored: Resource, draft?: Draft) => void;
 
 /** Editor is the form of a resource, with what would change beside it. One without a version is new. */
 export class Editor {
-  readonly parts: HTMLElement[];
+  readonly element: HTMLElement;
+  readonly stored: Resource;
+  readonly exists: boolean;
   private readonly kind: Kind;
-  private readonly stored: Resource;
-  private readonly exists: boolean;
   private readonly allowed: boolean;
-  private readonly edit: (stored: Resource) => void;
+  private readonly edit: Edit;
   private readonly form: Form;
   private readonly preview: Preview;
-  private readonly problems = h("p", { class: "bad", role: "alert" });
+  private readonly problems = h("div", { class: "problems bad", role: "alert" });
   private readonly save: HTMLButtonElement;
   private readonly rehearse = button("Rehearse", () => void this.attempt("rehearse=60s"));
   private readonly canary = button("Canary", () => void this.attempt("canary=5%25"));
+  private readonly discard = button("Discard", () => this.edit(this.stored), {
+    class: "quiet discard",
+    hidden: true,
+  });
+  /** What the form says without edits; undefined once it was submitted for good. */
   private start: Resource | undefined;
   private timer = 0;
   private asking = new AbortController();
+  private closed = false;
+  private saving = false;
 
-  /** `edit` is called with what is stored after a change. */
-  constructor(kind: Kind, stored: Resource, edit: (stored: Resource) => void) {
+  /** `edit` replaces this editor with one for another version. */
+  constructor(kind: Kind, stored: Resource, edit: Edit, draft?: Draft) {
     [this.kind, this.stored, this.edit] = [kind, stored, edit];
     this.exists = stored.version !== undefined;
-    this.allowed = mayWrite(this.exists ? String(stored.namespace ?? stored.name) : undefined);
+    const rounded = isRounded(stored);
+    this.allowed = !rounded && mayWrite(this.exists ? keyOf(kind, stored)[0] : undefined);
     this.preview = new Preview(this.allowed);
     this.save = button(this.exists ? "Save" : `Create ${kind.name}`, () => void this.store(), {
       class: "primary",
     });
     this.rehearse.title = "Test the change against live requests for a minute, without affecting them";
-    this.canary.title = "Apply the change to 5% of clients until you promote or abort it, or too many requests fail";
-    this.form = new Form(kind, stored, this.exists, () => this.changed());
+    this.canary.title =
+      "Apply the change to 5% of clients until you promote or abort it, or too many requests fail";
+    this.form = new Form(kind, { ...stored, ...draft?.edits }, this.exists, () => this.changed());
     this.form.element.addEventListener("keydown", (e) => this.key(e));
-    this.start = this.read();
+    this.start = this.form.value();
+    this.preview.show(kind, this.start, undefined, undefined);
+    this.start = {
+      ...this.start,
+      ...Object.fromEntries(Object.keys(draft?.edits ?? {}).map((name) => [name, stored[name]])),
+    };
     this.ready(false);
-    this.preview.show(kind, this.start ?? {}, undefined, undefined);
     if (!this.allowed) this.form.lock();
-    this.parts = [this.head(), this.body()];
-    if (!this.exists) requestAnimationFrame(() => this.form.element.querySelector("input")?.focus());
+    if (rounded) fill(this.problems, "This browser rounds 64-bit integers. Update it to edit this resource.");
+    this.element = this.body(draft?.conflicts ?? []);
+    if (this.unsaved() || (!this.exists && stored.name)) this.changed();
+    if (!this.exists) requestAnimationFrame(() => this.form.focus());
   }
 
   /** Whether something was typed that is not saved. */
   unsaved(): boolean {
-    return this.start !== undefined && !same(this.start, this.read());
+    try {
+      return this.start !== undefined && Object.keys(this.editsSince(this.start)).length > 0;
+    } catch {
+      return true; // what was typed cannot be read yet
+    }
   }
 
   close() {
-    clearTimeout(this.timer);
-    this.asking.abort();
+    this.closed = true;
+    this.cancelCheck();
   }
 
-  private head(): HTMLElement {
-    const { kind, stored } = this;
-    if (!this.exists) return head(`New ${kind.name}`);
-    const about = `${kind.name}, changed ${ago(stored.updatedAt!)}, version ${stored.version}`;
-    const deleting = this.allowed && button("Delete", () => void remove(kind, stored));
-    return head(
-      nameOf(kind, stored),
-      h("span", { class: "muted" }, about),
-      ...related(kind, stored),
-      deleting,
-    );
+  /** Continues after `close`. */
+  resume() {
+    this.closed = false;
+    this.changed();
   }
 
-  private body(): HTMLElement {
+  private body(conflicts: string[]): HTMLElement {
     const trials = this.kind.routed ? [this.rehearse, this.canary] : [];
-    const actions = this.allowed && h("div", { class: "filters" }, this.save, ...trials);
-    const beside = h(
+    const change = h(
       "div",
-      { class: "beside" },
+      { class: "card change" },
       this.preview.element,
+      conflicts.length > 0 &&
+        h(
+          "p",
+          { class: "warn" },
+          `Someone else also changed ${conflicts.join(", ")}. Saving replaces their version: check the diff.`,
+        ),
       this.problems,
-      actions,
-      ...(this.allowed ? this.form.beside() : []),
+      this.allowed && h("div", { class: "filters" }, this.save, ...trials, this.discard),
     );
+    const beside = h("div", { class: "beside" }, change, ...(this.allowed ? this.form.beside() : []));
     return h("div", { class: "split" }, h("div", {}, this.form.element), beside);
   }
 
@@ -101,19 +129,28 @@ export class Editor {
     this.save.disabled = this.rehearse.disabled = this.canary.disabled = !yes;
   }
 
-  private changed() {
-    this.ready(false);
-    this.close();
-    this.timer = setTimeout(() => void this.check(), pause);
+  private cancelCheck() {
+    clearTimeout(this.timer);
+    this.asking.abort();
   }
 
-  /** What the form says, or nothing while it cannot be read. */
-  private read(): Resource | undefined {
-    try {
-      return this.form.value();
-    } catch {
-      return undefined;
-    }
+  private checkAfter(delay: number) {
+    this.cancelCheck();
+    if (!this.closed) this.timer = setTimeout(() => void this.check(), delay);
+  }
+
+  private changed() {
+    this.ready(false);
+    this.checkAfter(pause);
+  }
+
+  /** The fields in which the form differs from a value. It throws if the form cannot be read. */
+  private editsSince(base: Resource): Resource {
+    const now = this.form.value();
+    const [was, is] = [written(this.kind, base), written(this.kind, now)];
+    return Object.fromEntries(
+      this.kind.fields.filter(({ name }) => !same(was[name], is[name])).map(({ name }) => [name, now[name]]),
+    );
   }
 
   private operation(): Operation & { put: Resource } {
@@ -124,73 +161,110 @@ export class Editor {
 
   /** Has the server check what the form says, and tell what would change. */
   private async check() {
-    this.asking = new AbortController();
+    this.discard.hidden = !this.unsaved();
+    const { signal } = (this.asking = new AbortController());
     try {
-      const { results, warnings } = await apply([this.operation()], true, this.asking.signal);
+      const { results, warnings } = await apply([this.operation()], true, signal);
       this.show([]);
       const before = this.exists ? this.stored : undefined;
       this.preview.show(this.kind, this.form.value(), before, results[0], warnings);
       this.ready(this.allowed && results[0]!.action !== "unchanged");
     } catch (e) {
-      if ((e as Error).name !== "AbortError") this.refuse(e);
+      if (!signal.aborted) this.report(e);
     }
   }
 
-  /** Shows mistakes at their fields, and the others below the change. */
-  private show(mistakes: FieldError[], text = "") {
-    fill(this.problems, text, ...this.form.show(mistakes).map((m) => `${m.field} ${m.problem}. `));
+  /** Shows errors at their fields, and the others below the change. */
+  private show(errors: FieldError[], ...text: Child[]) {
+    fill(
+      this.problems,
+      ...text,
+      ...this.form.show(errors).map((m) => h("p", {}, `${m.field} ${m.problem}.`)),
+    );
   }
 
-  private refuse(e: unknown) {
-    if (e instanceof ApiError && e.status === 412) {
-      const again = button("Reload", () => void this.load());
-      fill(this.problems, `This ${this.kind.name} has changed since you opened it. `, again);
-      return;
+  private report(e: unknown) {
+    this.ready(false);
+    if (e instanceof ApiError && e.temporary) {
+      this.show(
+        [],
+        h("p", {}, e.message),
+        h("p", {}, "Your changes are not saved yet, and stay in the form."),
+      );
+      this.checkAfter(retryPause);
+    } else if (e instanceof ApiError && e.status === 412 && this.exists) {
+      const again = button("Reload and keep my changes", () => void this.reload(this.start!, true));
+      this.show([], h("p", {}, `This ${this.kind.name} has changed since you opened it.`), again);
+    } else {
+      const errors = this.fieldErrors(e);
+      this.show(errors, !errors.length && (e as Error).message);
+      this.preview.say("Fix the errors before saving.");
     }
-    const unreadable = mistakeOf(e);
-    const mistakes = unreadable ? [unreadable] : e instanceof ApiError ? fieldsOf(e) : [];
-    this.show(mistakes, mistakes.length ? "" : (e as Error).message);
-    this.preview.say("Fix the errors before saving.");
   }
 
-  private async load() {
-    this.edit(await exactData(api(this.kind.name, ...keyOf(this.kind, this.stored))));
+  private fieldErrors(e: unknown): FieldError[] {
+    if (!(e instanceof ApiError)) return [mistakeOf(e) ?? []].flat();
+    if (e.status === 412)
+      return [{ field: this.kind.keys.at(-1)!, problem: `is taken by another ${this.kind.name}` }];
+    return fieldsOf(e);
+  }
+
+  /** Loads the stored version, and applies to it what was typed since the form said `base`. */
+  private async reload(base: Resource, findConflicts = false) {
+    const { kind, stored } = this;
+    try {
+      const latest = await exactData<Resource>(api(kind.name, ...keyOf(kind, stored))).catch((e: ApiError) =>
+        e.status === 404 ? undefined : Promise.reject(e),
+      );
+      if (!latest) {
+        tell(`Someone has deleted this ${kind.name}. You can create it again.`);
+        const key = Object.fromEntries(kind.keys.map((name) => [name, stored[name]]));
+        return this.edit(key, { edits: this.form.value(), conflicts: [] });
+      }
+      const edits = this.editsSince(base);
+      const conflicts = kind.fields.filter(
+        ({ name }) => findConflicts && name in edits && !same(stored[name], latest[name]),
+      );
+      this.edit(latest, { edits, conflicts: conflicts.map(labelOf) });
+    } catch (e) {
+      this.report(e);
+    }
   }
 
   /** Tries the change on live requests. */
   private async attempt(how: string) {
     try {
-      await data(`candidate?${how}`, { method: "PUT", body: { operations: [this.operation()] } });
+      const { warnings } = await withWarnings<object>(`candidate?${how}`, {
+        method: "PUT",
+        body: { operations: [this.operation()] },
+      });
+      if (warnings.length) tell("The candidate has started.", warnings);
       this.start = undefined;
       location.hash = href("candidate");
     } catch (e) {
-      this.refuse(e);
+      this.report(e);
     }
   }
 
   private async store() {
+    if (this.saving) return;
+    this.saving = true;
     this.ready(false);
+    this.cancelCheck();
     try {
-      const operation = this.operation();
+      const typed = this.form.value(),
+        operation = this.operation(),
+        { put } = operation;
       const { warnings } = await apply([operation]);
-      this.start = undefined;
-      if (operation.put.value && !this.form.value().value) showText(String(operation.put.value));
-      tell(`${title(this.kind.name)} ${nameOf(this.kind, operation.put)} is saved. It is live.`, warnings);
-      if (this.exists) await this.load();
-      else
-        location.hash = href(this.kind.name, ...keyOf(this.kind, { namespace: "default", ...operation.put }));
+      if (put.value && !typed.value) showText(String(put.value));
+      tell(`${title(this.kind.name)} ${nameOf(this.kind, put)} is saved. It is live.`, warnings);
+      this.start = this.exists ? typed : undefined;
+      if (this.exists) await this.reload(typed);
+      else if (!finishCreating(put))
+        location.hash = href(this.kind.name, ...keyOf(this.kind, { namespace: "default", ...put }));
     } catch (e) {
-      this.refuse(e);
+      this.report(e);
     }
+    this.saving = false;
   }
-}
-
-/** Links to what else there is about a resource. */
-function related(kind: Kind, stored: Resource): HTMLElement[] {
-  const name = nameOf(kind, stored);
-  const links = [link(["history", kind.name, ...keyOf(kind, stored)], "History")];
-  if (kind.name === "route" || kind.name === "service") links.unshift(link(["live", name], "Live requests"));
-  if (kind.name === "collection")
-    links.unshift(link(["document", String(stored.namespace), name], "Documents"));
-  return links;
 }

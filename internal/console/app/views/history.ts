@@ -47,7 +47,7 @@ export function history(path: string[]): View {
   };
   const rows = new Rows<Transaction>({
     label: "Changes",
-    height: 32,
+    height: 36,
     row,
     more: () => void more(),
     open: (t) => open(t.index),

@@ -12,7 +12,7 @@ export function askForToken(refused: boolean): Promise<string> {
     });
     const dialog = h(
       "dialog",
-      { class: "login", on: { cancel: (e) => e.preventDefault() } },
+      { class: "login", "aria-label": "Log in", on: { cancel: (e) => e.preventDefault() } },
       h(
         "form",
         {

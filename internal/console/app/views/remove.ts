@@ -7,13 +7,13 @@ import { apply, type Operation } from "../forms/change.ts";
 import { deleteCommand } from "../forms/command.ts";
 
 /** Asks whether to delete a resource, and with it what needs it. */
-export async function remove(kind: Kind, resource: Resource) {
+export async function remove(kind: Kind, resource: Resource, deleted: () => void) {
   const body = h("div", {}, h("p", { class: "muted" }, "Looking for dependent resources …")),
     problem = h("p", { class: "bad", role: "alert" });
   const yes = button("Delete", () => void run(), { class: "danger", disabled: true });
   const dialog = h(
     "dialog",
-    { class: "ask", on: { close: () => dialog.remove() } },
+    { class: "ask", "aria-label": `Delete ${kind.name}`, on: { close: () => dialog.remove() } },
     h("h2", {}, `Delete ${kind.name} ${nameOf(kind, resource)}?`),
     body,
     problem,
@@ -31,6 +31,7 @@ export async function remove(kind: Kind, resource: Resource) {
     try {
       const { warnings } = await apply(all.map(operation));
       dialog.close();
+      deleted();
       tell(`${title(kind.name)} ${nameOf(kind, resource)} is deleted.`, warnings);
       location.hash = href(kind.name, ...keyOf(kind, resource).slice(0, kind.keys.length === 3 ? 2 : 0));
     } catch (e) {
@@ -42,18 +43,21 @@ export async function remove(kind: Kind, resource: Resource) {
     all = [...others, { kind, resource }];
     fill(
       body,
-      others.length > 0 &&
-        h("p", {}, `${count(others.length, "dependent resource")} will also be deleted:`),
+      others.length > 0 && h("p", {}, `${count(others.length, "dependent resource")} will also be deleted:`),
       others.length > 0 &&
         h(
           "ul",
-          { class: "dependents" },
+          { class: "dependents", tabindex: 0, "aria-label": "Dependent resources" },
           ...others.map((d) =>
             h("li", {}, h("span", { class: "muted" }, d.kind.name), " ", keyOf(d.kind, d.resource).join("/")),
           ),
         ),
       h("p", { class: "muted" }, "Equivalent command:"),
-      h("pre", {}, all.map((d) => deleteCommand(d.kind, d.resource)).join("\n")),
+      h(
+        "pre",
+        { class: "commands", tabindex: 0 },
+        all.map((d) => deleteCommand(d.kind, d.resource)).join("\n"),
+      ),
     );
     const { warnings } = await apply(all.map(operation), true);
     body.prepend(...warningLines(warnings));

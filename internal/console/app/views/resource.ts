@@ -1,26 +1,109 @@
-import { home } from "../shared/access.ts";
+import { relations } from "../relations/relations.ts";
+import { home, mayWrite } from "../shared/access.ts";
 import { api, exactData } from "../shared/api.ts";
-import { fill, h } from "../shared/dom.ts";
-import type { Kind, Resource } from "../shared/registry.ts";
+import type { Card } from "../shared/card.ts";
+import { onReconnect } from "../shared/connection.ts";
+import { button, type Child, fill, h, href, link } from "../shared/dom.ts";
+import { ago } from "../shared/format.ts";
+import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
 import { empty, head, type View } from "../shared/view.ts";
-import { Editor } from "./editor.ts";
+import { type Draft, Editor } from "./editor.ts";
+import { remove } from "./remove.ts";
 
-/** Resource shows one, and changes it; a path that begins with + makes a new one. */
+/** The page of one resource: its relations and its form. A path that begins with + is that of a new one. */
 export function resource(kind: Kind, path: string[]): View {
-  const name = path.at(-1)!;
-  const element = h("div", { class: "view" }, head(name));
-  let editor: Editor | undefined;
-  const edit = (stored: Resource) => {
-    editor?.close();
-    editor = new Editor(kind, stored, edit);
-    fill(element, ...editor.parts);
+  const isNew = path[0] === "+";
+  const heading = isNew ? `New ${kind.name}` : path.at(-1)!;
+  const element = h("div", { class: "view" }, head(heading));
+  const cardPlace = h("div", { class: "cards" });
+  let editor: Editor | undefined,
+    cards: Card[] = [],
+    closed = false;
+  const showCards = () => {
+    for (const card of cards) card.close();
+    cards = !closed && editor?.exists ? relations(kind, editor.stored) : [];
+    fill(cardPlace, ...cards.map((card) => card.element));
   };
-  const view = { element, unsaved: () => editor?.unsaved() ?? false, close: () => editor?.close() };
-  if (path[0] === "+") {
-    const [namespace = home(), collection] = path.slice(1);
-    edit({ ...(kind.keys.length > 1 && { namespace }), ...(collection && { collection }) });
-    return { ...view, title: `New ${kind.name}` };
+  const edit = (stored: Resource, draft?: Draft) => {
+    editor?.close();
+    editor = new Editor(kind, stored, edit, draft);
+    if (closed) editor.close();
+    const deleted = () => (editor = void editor?.close());
+    showCards();
+    fill(
+      element,
+      breadcrumbs(kind, stored),
+      editor.exists ? header(kind, stored, deleted) : head(`New ${kind.name}`),
+      cardPlace,
+      editor.element,
+    );
+  };
+  const load = () =>
+    exactData<Resource>(api(kind.name, ...path)).then(
+      (stored) => editor ?? edit(stored),
+      (e: Error) => editor ?? fill(element, head(heading), empty(e.message)),
+    );
+  if (isNew) edit(prefilled(kind, path.slice(1)));
+  else void load();
+  const unsubscribe = onReconnect(() => editor ?? load());
+  return {
+    title: heading,
+    element,
+    unsaved: () => editor?.unsaved() ?? false,
+    resume() {
+      closed = false;
+      showCards();
+      editor?.resume();
+    },
+    close() {
+      closed = true;
+      unsubscribe();
+      showCards();
+      editor?.close();
+    },
+  };
+}
+
+/** A new resource, for a path such as `default/consumer=ada`. A link can set only the name and references. */
+function prefilled(kind: Kind, [namespace = home(), ...pairs]: string[]): Resource {
+  const values: Resource = kind.keys.length > 1 ? { namespace } : {};
+  for (const pair of pairs) {
+    const [, name = "collection", value] = /^(?:(\w+)=)?(.*)/.exec(pair)!;
+    if (
+      kind.fields.some(
+        (f) => f.name === name && f.type === "string" && (f.refers || kind.keys.includes(name)),
+      )
+    )
+      values[name] = value;
   }
-  exactData<Resource>(api(kind.name, ...path)).then(edit, (e: Error) => fill(element, head(name), empty(e.message)));
-  return { ...view, title: name };
+  return values;
+}
+
+function breadcrumbs(kind: Kind, stored: Resource): HTMLElement {
+  const outer = keyOf(kind, stored).slice(0, -1);
+  const [namespace, collection] = outer;
+  const trail: Child[] = collection
+    ? [
+        link(["collection"], "Collections"),
+        link(["collection", ...outer], collection),
+        link([kind.name, ...outer], title(kind.plural)),
+      ]
+    : [link([kind.name], title(kind.plural))];
+  if (namespace && stored.version !== undefined) trail.unshift(link(["namespace", namespace], namespace));
+  return h("nav", { class: "breadcrumbs", "aria-label": "Breadcrumbs" }, ...trail);
+}
+
+function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement {
+  const key = keyOf(kind, stored);
+  const filter = `${kind.name}:${key.join("/")}`;
+  const action = (path: string[], text: string) => h("a", { class: "button", href: href(...path) }, text);
+  return head(
+    nameOf(kind, stored),
+    h("span", { class: "muted" }, `changed ${ago(stored.updatedAt!)}, version ${stored.version}`),
+    ["route", "service"].includes(kind.name) && action(["overview", "1h", filter], "Traffic"),
+    ["route", "service", "consumer"].includes(kind.name) && action(["live", filter], "Requests"),
+    kind.name === "collection" && action(["document", ...key], "Documents"),
+    action(["history", kind.name, ...key], "History"),
+    mayWrite(key[0]) && button("Delete", () => void remove(kind, stored, deleted)),
+  );
 }

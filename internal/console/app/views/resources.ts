@@ -1,28 +1,27 @@
+import { accessBadge, endpoints } from "../relations/access.ts";
 import { mayWrite } from "../shared/access.ts";
-import { fill, h, href, link } from "../shared/dom.ts";
-import { count } from "../shared/format.ts";
-import { type Field, type Kind, keyOf, type Resource, title } from "../shared/registry.ts";
+import { onReconnect } from "../shared/connection.ts";
+import { type Child, fill, h, href, link } from "../shared/dom.ts";
+import { ago, count } from "../shared/format.ts";
+import { fail } from "../shared/notice.ts";
+import { type Kind, keyOf, type Resource, title } from "../shared/registry.ts";
 import { Rows } from "../shared/rows.ts";
+import { scope } from "../shared/scope.ts";
 import { documents, list, pageSize } from "../shared/store.ts";
-import { cell } from "../forms/values.ts";
 import { head, type View } from "../shared/view.ts";
+import { type Column, columnsOf } from "./columns.ts";
 
 /** Resources lists those of a kind; documents are those of the collection that the path names. */
 export function resources(kind: Kind, path: string[]): View {
   let all: Resource[] = [],
-    columns: Field[] = [];
+    columns: Column[] = [];
   const state = h("p", { class: "live-state", role: "status" }, "Loading …"),
-    top = h("div"),
+    top = h("div", { "aria-hidden": "true" }),
     total = h("span", { class: "muted" });
   const rows = new Rows<Resource>({
     label: title(kind.plural),
-    height: 32,
-    row: (r) =>
-      grid(
-        columns,
-        kind,
-        columns.map((f) => cell(f, r[f.name])),
-      ),
+    height: 36,
+    row: (r) => grid(columns, (c) => c.render?.(r) ?? c.text(r)),
     open: (r) => {
       location.hash = href(kind.name, ...keyOf(kind, r));
     },
@@ -30,19 +29,15 @@ export function resources(kind: Kind, path: string[]): View {
   const again = () => {
     const words = search.value.toLowerCase().split(/\s+/);
     const fitting = all.filter((r) =>
-      words.every((w) => columns.some((f) => cell(f, r[f.name]).toLowerCase().includes(w))),
+      words.every((w) => columns.some((c) => c.text(r).toLowerCase().includes(w))),
     );
     rows.setList(fitting);
-    fill(
-      total,
-      fitting.length === all.length
-        ? count(all.length, kind.name, kind.plural)
-        : `${fitting.length.toLocaleString("en")} of ${count(all.length, kind.name, kind.plural)}`,
-    );
-    fill(
-      state,
-      all.length ? (fitting.length ? "" : "No matches.") : `There are no ${kind.plural} yet.`,
-    );
+    const whole = count(all.length, kind.name, kind.plural);
+    fill(total, fitting.length === all.length ? whole : `${fitting.length.toLocaleString("en")} of ${whole}`);
+    const where = scope() && kind.keys.length === 2 ? ` in ${scope()}` : "";
+    fill(state, all.length ? !fitting.length && "No matches." : `There are no ${kind.plural}${where} yet.`);
+    if (!all.length && kind.name === "route" && mayWrite())
+      state.append(h("br"), link(["overview", "start"], "Add an upstream or import a file"));
   };
   const search = h("input", {
     type: "search",
@@ -52,24 +47,19 @@ export function resources(kind: Kind, path: string[]): View {
     on: { input: again },
   });
   const load = async () => {
-    all = path.length > 1 ? await everyDocument(path) : await list(kind);
-    columns = columnsOf(kind, all);
-    fill(
-      top,
-      grid(
-        columns,
-        kind,
-        columns.map((f) => f.name),
-        "list-head",
-      ),
-    );
+    const access = kind.name === "route" ? accessColumn().catch(fail) : undefined;
+    const found = path.length > 1 ? await everyDocument(path) : await list(kind);
+    const extra = await access;
+    [all, columns] = [found, columnsOf(kind, found)];
+    if (extra) columns.splice(2, 0, extra);
+    if (columns.length < 5) columns.push({ label: "Changed", width: 1, text: (r) => ago(r.updatedAt!) });
+    fill(top, all.length > 0 && grid(columns, (c) => c.label, "list-head"));
     again();
   };
-  load().catch((e: Error) => fill(state, e.message));
-  const create = link(
-    [kind.name, "+", ...path.filter((_, i) => kind.keys.length === 3 || i > 0)],
-    `New ${kind.name}`,
-  );
+  const refresh = () => void load().catch((e: Error) => fill(state, e.message));
+  const unsubscribe = onReconnect(refresh);
+  refresh();
+  const create = link([kind.name, "+", ...(kind.keys.length === 3 ? path : [])], `New ${kind.name}`);
   create.className = "button primary";
   const element = h(
     "div",
@@ -79,7 +69,7 @@ export function resources(kind: Kind, path: string[]): View {
     h("div", { class: "filters" }, search),
     h("div", { class: "live-list" }, top, rows.element, state),
   );
-  return { title: title(kind.plural), element, close: () => rows.close() };
+  return { title: title(kind.plural), element, close: () => (unsubscribe(), rows.close()) };
 }
 
 /** All documents of a collection, as far as a page can show them. */
@@ -93,46 +83,23 @@ async function everyDocument(path: string[]): Promise<Resource[]> {
   return all;
 }
 
-/** The name first, then what says something: no more than fits. */
-function columnsOf(kind: Kind, all: Resource[]): Field[] {
-  const several = new Set(all.map((r) => r.namespace)).size > 1;
-  const name = kind.keys.at(-1)!;
-  const says = (f: Field) =>
-    all.some((r) => {
-      const text = cell(f, r[f.name]);
-      return text !== "" && text !== f.default && !/^(no|0|0s)$/.test(text);
-    });
-  const others = kind.fields.filter(
-    (f) =>
-      f.name !== name &&
-      f.name !== "collection" &&
-      (!f.quiet || (f.required && f.type === "json")) &&
-      (f.name === "namespace" ? several : f.required || says(f)),
-  );
-  return [...kind.fields.filter((f) => f.name === name), ...others.slice(0, 5)];
+/** The column that says whether each route is public. */
+async function accessColumn(): Promise<Column> {
+  const levels = new Map((await endpoints(scope())).map((e) => [`${e.namespace}/${e.route}`, e.access]));
+  const level = (route: Resource) => levels.get(`${route.namespace}/${route.name}`);
+  return {
+    label: "Access",
+    width: 1,
+    text: (r) => level(r) ?? "",
+    render: (r) => level(r) && accessBadge(level(r)!),
+  };
 }
 
-function grid(columns: Field[], kind: Kind, texts: string[], more = ""): HTMLElement {
-  const row = h(
-    "div",
-    { class: `resource-row ${more}` },
-    ...texts.map((text) => h("span", { title: text }, text)),
-  );
-  row.style.setProperty(
-    "--columns",
-    columns
-      .map((f) =>
-        f.type === "strings"
-          ? "minmax(0, 2fr)"
-          : f.name === nameField(kind)
-            ? "minmax(0, 1.5fr)"
-            : "minmax(0, 1fr)",
-      )
-      .join(" "),
-  );
+function grid(columns: Column[], content: (column: Column) => Child, more = ""): HTMLElement {
+  const cells = columns
+    .map(content)
+    .map((child) => h("span", { title: typeof child === "string" && child }, child));
+  const row = h("div", { class: `resource-row ${more}` }, ...cells);
+  row.style.setProperty("--columns", columns.map((c) => `minmax(0, ${c.width}fr)`).join(" "));
   return row;
-}
-
-function nameField(kind: Kind): string {
-  return kind.keys.at(-1)!;
 }

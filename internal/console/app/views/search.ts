@@ -94,6 +94,7 @@ export function search() {
 
 function places(): Found[] {
   return [
+    ["overview", "Overview"],
     ["live", "Live"],
     ["history", "History"],
     ["candidate", "Candidate"],
@@ -111,5 +112,10 @@ function describe(kind: Kind, resource: Resource): Found {
     .map((f) => [resource[f.name]].flat().filter(Boolean).join(" "))
     .filter(Boolean)
     .join(" · ");
-  return { path: [kind.name, ...keyOf(kind, resource)], name: nameOf(kind, resource), what: kind.name, text };
+  return {
+    path: [kind.name, ...keyOf(kind, resource)],
+    name: nameOf(kind, resource),
+    what: resource.namespace ? `${kind.name} in ${resource.namespace}` : kind.name,
+    text,
+  };
 }

@@ -36,7 +36,8 @@ export function what(t: Transaction): string {
     .slice(0, 4)
     .map((c) => `${c.action} ${c.kind} ${pathOf(c.kind, c.key).join("/")}`)
     .join(", ");
-  const rest = t.changes.length > 4 ? ` and ${count(t.changes.length - 4 + (t.more ?? 0), "more", "more")}` : "";
+  const rest =
+    t.changes.length > 4 ? ` and ${count(t.changes.length - 4 + (t.more ?? 0), "more", "more")}` : "";
   const cause = t.reverts ? `reverted ${t.reverts}: ` : t.canary ? "canary promoted: " : "";
   return cause + (text ? text + rest : "restored a backup");
 }
@@ -47,18 +48,29 @@ function changesOf(t: Transaction): Change[] {
 }
 
 function canaryEvent({ canary }: Transaction): string {
-  return canary ? `canary ${canary.action}${canary.namespace ? ` in ${canary.namespace}` : ""}: ${canary.detail}` : "";
+  return canary
+    ? `canary ${canary.action}${canary.namespace ? ` in ${canary.namespace}` : ""}: ${canary.detail}`
+    : "";
 }
 
 /** Fills a panel with the diff of a transaction and a button that reverts it, and shows the panel. */
-export async function changePanel(index: number, panel: HTMLElement, close: () => void, reverted: () => void) {
+export async function changePanel(
+  index: number,
+  panel: HTMLElement,
+  close: () => void,
+  reverted: () => void,
+) {
   panel.dataset.shows = String(index);
   const content = await exactData<Transaction>(`history/${index}`).then(
     (t) => details(t, () => (close(), reverted())),
     (e: Error) => [h("p", { class: "bad" }, e.message)],
   );
   if (panel.dataset.shows !== String(index)) return; // another one was selected meanwhile
-  fill(panel, h("header", {}, h("h2", {}, `Change ${index}`), button("Close", close, { class: "quiet" })), ...content);
+  fill(
+    panel,
+    h("header", {}, h("h2", {}, `Change ${index}`), button("Close", close, { class: "quiet" })),
+    ...content,
+  );
   panel.hidden = false;
 }
 
@@ -67,7 +79,11 @@ function details(t: Transaction, reverted: () => void): Child[] {
   const revert = h("section", { class: "revert" });
   revert.append(button("Revert …", () => void plan(t.index, revert, reverted)));
   return [
-    h("p", { class: "muted" }, [date(t.time), t.author && `by ${author(t)}`, t.source && `via ${t.source}`].filter(Boolean).join(", ")),
+    h(
+      "p",
+      { class: "muted" },
+      [date(t.time), t.author && `by ${author(t)}`, t.source && `via ${t.source}`].filter(Boolean).join(", "),
+    ),
     t.canary && h("p", {}, title(canaryEvent(t))),
     changes.length > 0 && changes.every((c) => mayWrite(c.key.namespace ?? c.key.name)) && revert,
     ...changeList(changes),
@@ -77,7 +93,8 @@ function details(t: Transaction, reverted: () => void): Child[] {
 function changeList(changes: Change[]): Child[] {
   return [
     ...changes.slice(0, maxShown).map(changed),
-    changes.length > maxShown && h("p", { class: "muted" }, `… and ${count(changes.length - maxShown, "more change")}`),
+    changes.length > maxShown &&
+      h("p", { class: "muted" }, `… and ${count(changes.length - maxShown, "more change")}`),
   ];
 }
 
@@ -87,8 +104,16 @@ function changed(change: Change): HTMLElement {
   return h(
     "section",
     {},
-    h("h3", {}, `${title(change.kind)} `, exists ? link([change.kind, ...path], path.join("/")) : path.join("/"), ` ${change.action}`),
-    change.unknown ? h("p", { class: "muted" }, "The previous value is no longer in the history.") : differences(change),
+    h(
+      "h3",
+      {},
+      `${title(change.kind)} `,
+      exists ? link([change.kind, ...path], path.join("/")) : path.join("/"),
+      ` ${change.action}`,
+    ),
+    change.unknown
+      ? h("p", { class: "muted" }, "The previous value is no longer in the history.")
+      : differences(change),
   );
 }
 
@@ -97,7 +122,11 @@ async function plan(index: number, place: HTMLElement, reverted: () => void) {
   const revert = (query: string) =>
     withWarnings<{ results: Result[] }>(`history/${index}/revert${query}`, { method: "POST", body: {} });
   const failed = (e: Error) =>
-    fill(place, h("p", { class: "bad", role: "alert" }, e.message), button("Try again", () => void plan(index, place, reverted)));
+    fill(
+      place,
+      h("p", { class: "bad", role: "alert" }, e.message),
+      button("Try again", () => void plan(index, place, reverted)),
+    );
   const run = () =>
     revert("").then(({ warnings }) => {
       tell(`Change ${index} was reverted.`, warnings);

@@ -1,0 +1,32 @@
+import { type Child, h } from "../shared/dom.ts";
+import { labelOf } from "../shared/registry.ts";
+import type { Control } from "./fields.ts";
+
+interface Described {
+  name: string;
+  label?: string;
+  help: string;
+  required?: boolean;
+}
+
+/** A control with its label and help. Errors take the place of the help. */
+export function row(
+  field: Described,
+  control: Pick<Control, "element" | "group" | "labelled">,
+  action?: Child,
+): HTMLElement {
+  if (control.labelled) return control.element;
+  const label = labelOf(field);
+  const name = h("span", { class: field.required ? "name required" : "name", title: field.name }, label);
+  return h(
+    "div",
+    control.group ? { class: "field", role: "group", "aria-label": label } : { class: "field" },
+    h(control.group ? "div" : "label", { class: "label" }, name, control.element),
+    h("div", { class: "below" }, h("p", { class: "help" }, ...prose(field.help)), action),
+  );
+}
+
+/** A help text; what is between backticks is code. */
+export function prose(text: string): Child[] {
+  return text.split("`").map((part, i) => (i % 2 ? h("code", {}, part) : part));
+}

@@ -1,0 +1,67 @@
+import { api, data } from "../shared/api.ts";
+import { badge, type Card, card, note } from "../shared/card.ts";
+import { type Child, h, link } from "../shared/dom.ts";
+import type { Resource } from "../shared/registry.ts";
+
+/** One path of a route, with its guards: see `GET /dgate/api/v1/audit`. */
+export interface Endpoint {
+  access: keyof typeof levels;
+  namespace: string;
+  route: string;
+  guards: { name: string; when?: string }[];
+  sharesServiceWith?: string;
+  bypass?: { path: string; route: string };
+}
+
+const levels = {
+  public: { label: "Public", tone: "warn", text: "No policy requires credentials or an allowed address." },
+  unknown: { label: "Unknown", tone: "", text: "Public, unless one of these steps rejects the client:" },
+  conditional: {
+    label: "Conditional",
+    tone: "warn",
+    text: "Requests that meet no condition skip the guards:",
+  },
+  guarded: { label: "Guarded", tone: "good", text: "Requests must pass" },
+} as const;
+
+/** The endpoints of a namespace, or of all for "". */
+export async function endpoints(namespace: string): Promise<Endpoint[]> {
+  return (await data<{ endpoints: Endpoint[] }>(`${api("audit")}?${new URLSearchParams({ namespace })}`))
+    .endpoints;
+}
+
+export function accessBadge(access: Endpoint["access"]): HTMLElement {
+  return badge(levels[access].label, levels[access].tone);
+}
+
+/** Shows whether a route is public, as `dgate-cli audit` does. */
+export function accessCard(route: Resource): Card {
+  return card({
+    title: "Access",
+    load: async () => (await endpoints(String(route.namespace))).filter((e) => e.route === route.name),
+    render,
+  });
+}
+
+function render(paths: Endpoint[]): Child[] {
+  const [first] = paths;
+  if (!first) return [note("The route is not in this node's routing table.")];
+  const { access, guards, namespace, sharesServiceWith } = first;
+  const routeLink = (name: string) => link(["route", namespace, name], name);
+  const bypass = paths.find((e) => e.bypass)?.bypass;
+  const names = guards.map((guard) => guard.name + (guard.when ? ` when ${guard.when}` : "")).join(", ");
+  return [
+    h("p", {}, accessBadge(access)),
+    h("p", {}, levels[access].text, names && ` ${names}.`),
+    sharesServiceWith && note("The guarded route ", routeLink(sharesServiceWith), " has the same service."),
+    bypass &&
+      note(
+        h("code", {}, bypass.path),
+        " avoids the guards through route ",
+        routeLink(bypass.route),
+        ". Turn on Strict paths in the ",
+        link(["namespace", namespace], "namespace"),
+        ".",
+      ),
+  ];
+}

@@ -1,0 +1,52 @@
+import { api, exactData } from "../shared/api.ts";
+import { type Card, card, note } from "../shared/card.ts";
+import { type Child, h, link } from "../shared/dom.ts";
+import type { Resource } from "../shared/registry.ts";
+import { policyOf, stepsOf } from "../shared/use.ts";
+
+/** Lists what a route's requests pass, in order: the policies of its namespace, its own and its service's, then its module. */
+export function pipelineCard(route: Resource): Card {
+  const namespace = String(route.namespace);
+  const moduleLink = (name: string) => link(["module", namespace, name], name);
+  const steps = (holder: Resource | undefined, origin: Child) =>
+    stepsOf(holder).map((step) =>
+      h(
+        "li",
+        {},
+        h(
+          "span",
+          {},
+          step.module ? moduleLink(step.module) : policyOf(step),
+          step.when && h("code", {}, ` when ${step.when}`),
+        ),
+        h("span", { class: "muted" }, origin instanceof Node ? origin.cloneNode(true) : origin),
+      ),
+    );
+  return card({
+    title: "Policies in effect",
+    load: () =>
+      Promise.all([
+        exactData<Resource>(api("namespace", namespace)),
+        route.service ? exactData<Resource>(api("service", namespace, String(route.service))) : undefined,
+      ]),
+    render([outer, service]) {
+      const all = [
+        ...steps(outer, link(["namespace", namespace], "namespace")),
+        ...steps(route, "this route"),
+        ...steps(service, link(["service", namespace, String(route.service)], "service")),
+      ];
+      const [entry] = (route.modules ?? []) as string[];
+      return [
+        all.length
+          ? h("ol", { class: "pipeline" }, ...all)
+          : note("None on the route, its service or its namespace."),
+        entry &&
+          note(
+            "The hooks of module ",
+            moduleLink(entry),
+            all.length ? " run after these." : " run for each request.",
+          ),
+      ];
+    },
+  });
+}

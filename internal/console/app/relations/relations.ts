@@ -1,0 +1,74 @@
+import { mayWrite } from "../shared/access.ts";
+import { badge, type Card } from "../shared/card.ts";
+import { type Child, link } from "../shared/dom.ts";
+import { date } from "../shared/format.ts";
+import type { Kind, Resource } from "../shared/registry.ts";
+import type { Dependent } from "../shared/store.ts";
+import { accessCard } from "./access.ts";
+import { healthCard } from "./health.ts";
+import { pipelineCard } from "./pipeline.ts";
+import { usageCard } from "./usage.ts";
+import { usersCard } from "./users.ts";
+
+/** The cards that show how a stored resource relates to others. */
+export function relations(kind: Kind, resource: Resource): Card[] {
+  const namespace = String(resource.namespace),
+    name = String(resource.name);
+  const create = (other: string) =>
+    mayWrite(namespace) && link([other, "+", namespace, `${kind.name}=${name}`], `New ${other}`);
+  switch (kind.name) {
+    case "route": {
+      const service = resource.service as string | undefined;
+      const upstreams = service
+        ? [healthCard(namespace, service, link(["service", namespace, service], `Service ${service}`))]
+        : [];
+      return [accessCard(resource), pipelineCard(resource), ...upstreams];
+    }
+    case "service":
+      return [
+        healthCard(namespace, name),
+        usersCard(kind, resource, {
+          title: "Routes",
+          among: ["route"],
+          none: "No route proxies to this service.",
+          describe: requests,
+          action: create("route"),
+        }),
+      ];
+    case "module":
+      return [
+        usersCard(kind, resource, {
+          title: "Used by",
+          among: ["namespace", "service", "route"],
+          none: "No route, service or namespace lists this module.",
+          describe: requests,
+        }),
+      ];
+    case "consumer":
+      return [
+        usersCard(kind, resource, {
+          title: "Keys",
+          among: ["key"],
+          none: "This consumer has no key.",
+          describe: expiry,
+          action: create("key"),
+        }),
+        usageCard(namespace, name),
+      ];
+    default:
+      return [];
+  }
+}
+
+/** Says which requests a user of a service or module handles. */
+function requests({ kind, resource }: Dependent): string {
+  if (kind.name !== "route") return `all routes of this ${kind.name}`;
+  const [methods, paths] = [resource.methods, resource.paths] as string[][];
+  return `${methods![0] === "*" ? "" : methods!.join(", ")} ${paths!.join(", ")}`;
+}
+
+function expiry({ resource }: Dependent): Child {
+  const at = resource.expiresAt as string | undefined;
+  if (!at) return `created ${date(resource.createdAt!)}`;
+  return Date.parse(at) <= Date.now() ? badge("Expired", "bad") : `expires ${date(at)}`;
+}

@@ -1,0 +1,64 @@
+import { type Card, card, note } from "../shared/card.ts";
+import { type Child, h, href } from "../shared/dom.ts";
+import { amount } from "../shared/format.ts";
+import { type Kind, keyOf, kindOf, type Resource } from "../shared/registry.ts";
+import { Rows } from "../shared/rows.ts";
+import { type Dependent, list, references } from "../shared/store.ts";
+
+interface Options {
+  title: string;
+  /** The kinds to search. */
+  among: string[];
+  /** What to say if there are none. */
+  none: string;
+  describe(user: Dependent): Child;
+  action?: Child;
+}
+
+const rowHeight = 28;
+const visibleRows = 5.5; // half a row shows that the list scrolls
+
+/** Lists the resources that name a resource. There may be many thousands. */
+export function usersCard(
+  kind: Kind,
+  target: Resource,
+  { title, among, none, describe, action }: Options,
+): Card {
+  const total = h("span", { class: "muted" });
+  const rows = new Rows<Dependent>({
+    label: title,
+    height: rowHeight,
+    row: (user) =>
+      h(
+        "div",
+        { class: "user-row" },
+        h("span", {}, String(user.resource.name)),
+        h("span", {}, describe(user)),
+      ),
+    open: (user) => (location.hash = href(user.kind.name, ...keyOf(user.kind, user.resource))),
+  });
+  const usersOfKind = async (name: string): Promise<Dependent[]> => {
+    const of = kindOf(name)!;
+    return (await list(of, String(target.namespace)))
+      .filter(
+        (r) =>
+          (r.namespace ?? r.name) === target.namespace &&
+          references(of, r).includes(`${kind.name}/${target.name}`),
+      )
+      .map((resource) => ({ kind: of, resource }));
+  };
+  let users: Dependent[] = [];
+  const { element, close } = card({
+    title,
+    action: h("span", { class: "card-actions" }, total, action),
+    load: async () => (users = (await Promise.all(among.map(usersOfKind))).flat()).length,
+    render(n) {
+      if (!n) return [note(none)];
+      total.textContent = amount(n);
+      rows.element.style.height = `${Math.min(n, visibleRows) * rowHeight}px`;
+      rows.setList(users);
+      return [rows.element];
+    },
+  });
+  return { element, close: () => (close(), rows.close()) };
+}

@@ -1,0 +1,65 @@
+import { ApiError } from "./api.ts";
+import { type Child, fill, h } from "./dom.ts";
+
+/** A titled box whose content is loaded. */
+export interface Card {
+  element: HTMLElement;
+  close(): void;
+}
+
+interface Options<T> {
+  title: string;
+  /** Shown beside the title. */
+  action?: Child;
+  /** Whether the content changes without an edit, and is therefore polled. */
+  live?: boolean;
+  load(): Promise<T>;
+  render(value: T): Child[];
+}
+
+/** Milliseconds between polls and between retries. */
+const interval = 3000;
+
+export function card<T>({ title, action, live, load, render }: Options<T>): Card {
+  const body = h("div", { class: "card-body" }, h("p", { class: "muted" }, "Loading …"));
+  let closed = false,
+    timer = 0,
+    shown = "";
+  const refresh = async () => {
+    let again = live;
+    try {
+      const value = await load();
+      const json = JSON.stringify([value]);
+      if (json !== shown && !closed) fill(body, ...render(value)); // otherwise focus and selection stay
+      shown = json;
+    } catch (e) {
+      fill(body, h("p", { class: "muted" }, (e as Error).message));
+      shown = "";
+      again ||= e instanceof ApiError && e.temporary;
+    }
+    if (again && !closed) timer = setTimeout(refresh, interval);
+  };
+  void refresh();
+  return {
+    element: h(
+      "section",
+      { class: "card", "aria-label": title },
+      h("div", { class: "card-head" }, h("h2", {}, title), action),
+      body,
+    ),
+    close() {
+      closed = true;
+      clearTimeout(timer);
+    },
+  };
+}
+
+/** A short status, in the colour of its tone. */
+export function badge(text: string, tone: "good" | "warn" | "bad" | "" = ""): HTMLElement {
+  return h("span", { class: `badge ${tone}` }, text);
+}
+
+/** A card's explanatory sentence. */
+export function note(...text: Child[]): HTMLElement {
+  return h("p", { class: "note" }, ...text);
+}

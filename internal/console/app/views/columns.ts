@@ -1,0 +1,51 @@
+import { cell } from "../forms/values.ts";
+import { type Field, type Kind, labelOf, type Resource } from "../shared/registry.ts";
+import { policyOf, stepsOf } from "../shared/use.ts";
+
+/** A column of a table of resources. */
+export interface Column {
+  label: string;
+  /** Its share of the table's width. */
+  width: number;
+  /** What the filter searches, and what is shown unless there is `render`. */
+  text(resource: Resource): string;
+  render?(resource: Resource): HTMLElement | undefined;
+}
+
+/** The number of columns that fit beside the name and the namespace. */
+const maxFields = 5;
+
+/** The name, then the fields that say something about these resources, then the namespace if they differ in it. */
+export function columnsOf(kind: Kind, all: Resource[]): Column[] {
+  const name = kind.keys.at(-1)!;
+  const says = (f: Field) => all.some((r) => !["", "no", "0", "0s", f.default].includes(columnOf(f).text(r)));
+  const rank = (f: Field) => (f.required ? 0 : f.refers || f.name === "use" || f.default ? 1 : 2);
+  const fields = kind.fields
+    .filter((f) => !kind.keys.includes(f.name) && f.name !== "hash")
+    .filter(
+      (f) => (f.name === "use" || !f.quiet || (f.required && f.type === "json")) && (f.required || says(f)),
+    )
+    .sort((a, b) => rank(a) - rank(b))
+    .slice(0, maxFields);
+  const several = all.some((r) => r.namespace !== all[0]!.namespace);
+  return [
+    ...kind.fields.filter((f) => f.name === name).map((f) => ({ ...columnOf(f), width: 1.5 })),
+    ...fields.map(columnOf),
+    ...kind.fields.filter((f) => f.name === "namespace" && several).map(columnOf),
+  ];
+}
+
+function columnOf(field: Field): Column {
+  const label = labelOf(field);
+  if (field.name === "use")
+    return {
+      label,
+      width: 1.5,
+      text: (r) =>
+        stepsOf(r)
+          .map((step) => step.module ?? policyOf(step))
+          .join(", "),
+    };
+  const width = field.type === "json" ? 5 : field.type === "strings" && field.required ? 2 : 1;
+  return { label, width, text: (r) => cell(field, r[field.name]) };
+}
