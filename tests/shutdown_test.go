@@ -45,6 +45,10 @@ http://:{$HTTP_PORT} {
 `
 }
 
+func probedCluster(more string) string {
+	return "cluster {\nsecret \"three nodes of one cluster\"\nlisten {$RAFT_ADDR}\n" + more + "\n}"
+}
+
 func (g *gateway) adminSite() string { return "http://127.0.0.1:" + g.Env()["HTTP_PORT"] }
 
 func adminSiteToken() http.Header { return http.Header{"Authorization": {"Bearer secret"}} }
@@ -161,10 +165,11 @@ func TestTailAcrossReload(t *testing.T) {
 	shown("/after")
 }
 
-// During shutdown_delay the probes fail, and everything else still works.
+// During shutdown_delay the probes fail, and everything else still works, also on a node that is about to leave.
 func TestProbesInShutdownDelay(t *testing.T) {
 	t.Parallel()
-	g := startGateway(t, probedCaddyfile("shutdown_delay 1h", ""))
+	first := startGateway(t, probedCaddyfile("", probedCluster("")))
+	g := startGateway(t, probedCaddyfile("shutdown_delay 1h", probedCluster("role edge\nleave_on_exit\njoin "+first.Raft)))
 	defer g.Kill() //nolint:errcheck // it would run for an hour
 	probes := []string{"/dgate/healthz", "/dgate/readyz", "/dgate/readyz/traffic"}
 	for _, probe := range probes {
@@ -187,14 +192,15 @@ func TestProbesInShutdownDelay(t *testing.T) {
 		t.Errorf("a write on the admin site: %s", got)
 	}
 	g.expectStatus(g.Site+"/late", http.StatusOK)
+	if members := first.do(harness.Request{URL: first.Admin + "/dgate/cluster/members"}).Body; !strings.Contains(members, g.Raft) {
+		t.Errorf("the node has left during the delay: %s", members)
+	}
 }
 
 // A node gets traffic from the moment it has its cluster's resources, and then also without a leader.
 func TestProbesOfJoiningNode(t *testing.T) {
 	t.Parallel()
-	block := func(more string) string {
-		return probedCaddyfile("", "cluster {\nsecret \"three nodes of one cluster\"\nlisten {$RAFT_ADDR}\n"+more+"\n}")
-	}
+	block := func(more string) string { return probedCaddyfile("", probedCluster(more)) }
 	first := startGateway(t, block(""))
 	first.route("hello", "", `export const requestHandler = (ctx) => ctx.response().send("hello")`, fields{"paths": []string{"/hello"}})
 	g := startGateway(t, probedCaddyfile("", "")) // as the Debian package starts it

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyevents"
@@ -81,7 +82,7 @@ func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 		c.node.Backups.Configure(c.Backup) // not before: a configuration that fails must not delete backups
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
-		go c.node.goodbye() // meanwhile Caddy waits for its requests, for as long as they take
+		time.AfterFunc(c.goodbyeDelay(), c.node.goodbye) // meanwhile Caddy waits for its requests, for as long as they take
 	}
 	return nil
 }

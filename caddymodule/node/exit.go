@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"go.uber.org/zap"
 )
 
@@ -31,6 +32,19 @@ func (n *Node) goodbye() {
 			s.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 		}
 	})
+}
+
+// goodbyeDelay is how long goodbye waits after an exit has begun, unless the node is closed before. A node that has
+// left its cluster cannot write, so it stays during shutdown_delay, and a little longer for the last requests.
+func (c *Config) goodbyeDelay() time.Duration {
+	if c.Cluster == nil || !c.Cluster.LeaveOnExit {
+		return 0
+	}
+	app, _ := c.ctx.AppIfConfigured("http") // without one, there is no delay
+	if server, ok := app.(*caddyhttp.App); ok && server.ShutdownDelay > 0 {
+		return time.Duration(server.ShutdownDelay) + exitTimeout
+	}
+	return 0
 }
 
 // closeAtExit closes the node last of all, if the process ends: Caddy gives the locks of certmagic back
