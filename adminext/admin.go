@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/dgate-io/caddy-dgate/internal/drain"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -39,10 +40,9 @@ func (a *Admin) Provision(ctx caddy.Context) error {
 func (a *Admin) Routes() []caddy.AdminRoute {
 	serve := caddy.AdminHandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		a.once.Do(func() { // only a request leads to the server
-			var cancel func()
-			a.closing, cancel = context.WithCancel(context.Background())
+			a.closing = context.Background()
 			if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok {
-				server.RegisterOnShutdown(cancel)
+				a.closing = drain.Closing(a.closing, server)
 			}
 		})
 		a.handler.serveUntil(a.closing, w, r)

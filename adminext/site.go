@@ -15,6 +15,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/drain"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
@@ -70,9 +71,8 @@ func (s *Site) Provision(ctx caddy.Context) error {
 	}
 	s.handler = New(appLookup(ctx), ctx.Logger())
 	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	var cancel func()
-	if s.closing, cancel = context.WithCancel(ctx); ok {
-		server.RegisterOnShutdown(cancel)
+	if s.closing = ctx; ok {
+		s.closing = drain.Closing(ctx, server)
 	}
 	if !s.closed() {
 		s.foreign = ok && guarded(ctx, server)

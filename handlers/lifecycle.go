@@ -42,9 +42,7 @@ func serverClosing(ctx caddy.Context) context.Context {
 	if !ok || server == nil {
 		return nil
 	}
-	closing, cancel := context.WithCancel(ctx)
-	server.RegisterOnShutdown(cancel)
-	return closing
+	return drain.Closing(ctx, server)
 }
 
 // eventSourceGrace is how long a subscription to server-sent events may delay Caddy's exit.

@@ -15,29 +15,51 @@ const lastWrite = time.Second
 // returns true. Blocked reads and writes fail too. The handler must call release before it returns.
 func Limit(closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, due func() bool) (limited *http.Request, release func()) {
 	ctx, cancel := context.WithCancel(r.Context())
-	ended := make(chan struct{})
+	released, ended := make(chan struct{}), make(chan struct{})
+	wait := func(d time.Duration) bool {
+		select {
+		case <-released:
+			return false
+		case <-time.After(d):
+			return true
+		}
+	}
 	stop := context.AfterFunc(closing, func() {
 		defer close(ended)
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(interval):
+		for wait(interval) {
+			if !due() {
+				continue
 			}
-			if due() {
-				break
+			cancel()
+			for wait(lastWrite) { // repeatedly, because idle timeouts renew the deadlines
+				interrupt(w)
 			}
 		}
-		cancel()
-		// A writer without deadlines leaves only the canceled context.
-		control, deadline := http.NewResponseController(w), time.Now().Add(lastWrite)
-		_ = control.SetReadDeadline(deadline)
-		_ = control.SetWriteDeadline(deadline)
 	})
 	return r.WithContext(ctx), func() {
 		cancel()
+		close(released)
 		if !stop() {
 			<-ended // w must not be used after the handler has returned
 		}
 	}
+}
+
+// interrupt fails the blocked reads and writes of a request. It bypasses wrappers, whose deadlines are not safe for
+// concurrent use. A writer without deadlines leaves only the canceled context.
+func interrupt(w http.ResponseWriter) {
+	if wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter }); ok {
+		interrupt(wrapper.Unwrap())
+		return
+	}
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Now())
+	_ = control.SetWriteDeadline(time.Now())
+}
+
+// Closing returns a context that is done when a server stops accepting connections, or parent is done.
+func Closing(parent context.Context, server interface{ RegisterOnShutdown(func()) }) context.Context {
+	closing, cancel := context.WithCancel(parent)
+	server.RegisterOnShutdown(cancel)
+	return closing
 }
