@@ -46,9 +46,10 @@ func (c *checker) routeWarnings(ctx context.Context, route *resource.Route, modu
 func ownWarnings(changes []change.Change) []string {
 	var warnings []string
 	for _, c := range changes {
-		if route, ok := c.Object.(*resource.Route); ok {
-			for _, warning := range route.Warnings() {
-				warnings = append(warnings, "route "+route.Name+": "+warning)
+		if object, ok := c.Object.(interface{ Warnings() []string }); ok {
+			key := c.Object.Key()
+			for _, warning := range object.Warnings() {
+				warnings = append(warnings, key.Kind+" "+key.Name+": "+warning)
 			}
 		}
 	}

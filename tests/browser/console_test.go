@@ -38,6 +38,15 @@ func get(t *testing.T, c *harness.Caddy, resource string) string {
 	return a.Body
 }
 
+// remove deletes a resource.
+func remove(t *testing.T, c *harness.Caddy, resource string) {
+	t.Helper()
+	a, err := harness.Do(t.Context(), harness.Request{Method: "DELETE", URL: c.Admin + "/dgate/api/v1/" + resource})
+	if err != nil || a.Status/100 != 2 {
+		t.Fatal(a, err)
+	}
+}
+
 // evil is a text that would do something if it became a part of a page.
 const evil = `<img src=x onerror=alert(1)><style>*{display:none}</style>`
 
@@ -68,6 +77,7 @@ func TestConsole(t *testing.T) {
 		{"drafts", c.Site, consoleDrafts},
 		{"methods", c.Site, consoleMethods},
 		{"health checks", c.Site, consoleHealthChecks},
+		{"certificate", c.Site, consoleCertificate},
 		{"integers", c.Site, consoleIntegers},
 		{"commands", c.Site, consoleCommands},
 		{"switcher", c.Site, consoleSwitcher},
@@ -204,9 +214,11 @@ func consoleDelete(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "route/old/older", `{"paths": ["/old"], "methods": ["GET"], "service": "up"}`)
 	put(t, c, "collection/old/notes", `{}`)
 	put(t, c, "document/old/notes/first", `{}`)
+	put(t, c, "token/older", `{"role": "read", "namespaces": ["old"], "value": "dgate_older_0123456789"}`)
 	p.show("#/namespace/old")
 	p.press("button", "Delete")
 	p.see(".dependents", "old/older")
+	p.see(".dependents", "token older")
 	p.see(".dependents", "old/notes/first")
 	p.press("dialog button", "Delete")
 	p.see(".notice", "Namespace old is deleted")
@@ -292,6 +304,8 @@ func consoleToken(_ *testing.T, _ *harness.Caddy, p page) {
 	p.see("h1", "Overview")
 	p.show("#/cluster")
 	p.see("td", "leader")
+	p.run(`((globalThis.focused = document.getElementById("nodes")).focus(), "")`)
+	p.await(`!focused.isConnected && document.activeElement.id === "nodes"`) // a refresh keeps the focus
 }
 
 // Who may only read is offered nothing else.

@@ -43,6 +43,7 @@ func consoleAccessibility(t *testing.T, c *harness.Caddy, p page) {
 	p.audit("a diff with a warning")
 	p.press("button", "Rehearse")
 	p.see(".verdict", "would get a different response")
+	p.see(".notice .warn", "a parameter is written")
 	p.audit("a candidate")
 	p.press("button", "Abort")
 	p.see(".empty", "No active candidate")

@@ -1,13 +1,12 @@
 package browser
 
 import (
-	"net/http"
 	"net/url"
-	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -26,6 +25,9 @@ func consoleHealthChecks(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("proxy.health_checks.passive.max_fails", "2")
 	p.checked()
 	p.texts(".preview ins", "/ready|30s|2")
+	p.fill("urls[1]", "http://127.0.0.1:2/a, http://127.0.0.1:3/a")
+	p.see(".preview .warn", "service probed: urls[1] is a single URL")
+	p.replace("urls[1]", "http://127.0.0.1:2/a")
 	p.save()
 	want(t, get(t, c, "service/default/probed"), `"flush_interval":-1`, `"method":"HEAD"`, `"uri":"/ready"`, `"fail_duration":"30s"`, `"max_fails":2`)
 }
@@ -73,15 +75,18 @@ func consoleIntegers(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".head a", "History")
 	p.press(".row", "changed domain")
 	p.texts(".panel :is(del, ins)", large+"|"+other)
-	if a, err := harness.Do(t.Context(), harness.Request{Method: "DELETE", URL: c.Admin + "/dgate/api/v1/domain/default/first"}); err != nil || a.Status/100 != 2 {
-		t.Fatal(a, err) // other stories need the namespace to serve all hosts
-	}
+	remove(t, c, "domain/default/first") // other stories need the namespace to serve all hosts
 
 	put(t, c, "service/default/patient", `{"urls": ["http://127.0.0.1:1"], "requestTimeout": `+large+`}`)
 	p.show("#/service/default/patient")
 	p.fill("urls[1]", "http://127.0.0.1:2")
 	p.save()
 	want(t, get(t, c, "service/default/patient"), `"requestTimeout":`+large)
+
+	p.run(`(delete JSON.rawJSON, "")`) // as in older browsers
+	p.show("#/document/default/ids/one")
+	p.see(".problems", "This browser rounds 64-bit integers")
+	p.texts(".beside .primary", "")
 }
 
 // The command that is shown for deleting a document deletes that one and no other.
@@ -116,16 +121,13 @@ func consoleDrafts(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".drafts a", "New route")
 	p.press("button", "New service")
 	p.see("h1", "New service")
-	p.fill("name", "er")
 	p.fill("urls[0]", "http://127.0.0.1:1")
-	name := p.run(`document.querySelector("[data-at=name]").value`)
+	p.await(`document.querySelector("[data-at=name]").value === "fresh"`)
+	p.replace("name", "renamed")
 	p.press("button", "Create service")
 	p.press("button", "Create route")
 	p.see("h1", "drafted")
-	want(t, get(t, c, "route/default/drafted"), `"paths":["/drafted"]`, `"service":`+quoted(name))
-	if !strings.Contains(name, "fresh") {
-		t.Errorf("the new service is called %s", name)
-	}
+	want(t, get(t, c, "route/default/drafted"), `"paths":["/drafted"]`, `"service":"renamed"`)
 	p.texts(".drafts a", "")
 
 	p.show("#/route/+")
@@ -150,6 +152,16 @@ func consoleConflict(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".head a", "History")
 	p.press(".row", "changed module")
 	p.texts(".panel :is(del, ins)", theirs+"|"+mine)
+
+	put(t, c, "consumer/default/gone", `{"tags": ["kept"]}`)
+	p.show("#/consumer/default/gone")
+	p.see(".head", "version")
+	remove(t, c, "consumer/default/gone")
+	p.fill("plan", "gold")
+	p.press(".beside button", "Reload and keep my changes")
+	p.press("button", "Create consumer")
+	p.see(".head", "version")
+	want(t, get(t, c, "consumer/default/gone"), `"plan":"gold"`, `"tags":["kept"]`)
 }
 
 // A lost server is announced, and what was typed meanwhile can be saved when it returns.
@@ -168,7 +180,23 @@ func consoleLostServer(t *testing.T, c *harness.Caddy, p page) {
 	}
 	p.await(`!document.querySelector(".offline").textContent`)
 	p.save()
-	if a, err := harness.Get(c.Admin + "/dgate/api/v1/consumer/default/patient"); err != nil || a.Status != http.StatusOK || !strings.Contains(a.Body, `"plan":"gold"`) {
-		t.Error(a, err)
-	}
+	want(t, get(t, c, "consumer/default/patient"), `"plan":"gold"`)
+}
+
+// A pasted certificate keeps its line breaks, also when another field is saved, and the domain shows its status.
+func consoleCertificate(t *testing.T, c *harness.Caddy, p page) {
+	cert, key := resourcetest.Certificate(t, "own.example")
+	put(t, c, "namespace/own", `{}`)
+	p.show("#/domain/+/own/name=own")
+	p.fill("patterns[0]", "own.example")
+	p.press("summary", "More")
+	p.replace("cert", cert)
+	p.replace("key", key)
+	p.press("button", "Create domain")
+	p.see("[aria-label=Certificates] .badge", "Valid")
+	p.press("summary", "More")
+	p.fill("tags[0]", "renewed")
+	p.texts(".preview dt", "Tags ")
+	p.save()
+	want(t, get(t, c, "domain/own/own"), quoted(cert))
 }

@@ -7,7 +7,7 @@ export const redacted = "**redacted**";
 
 /** A value in a table. */
 export function cell(field: Field, value: unknown): string {
-  if (value === undefined || value === null) return "";
+  if (value === undefined || value === null || (field.type === "duration" && value === 0)) return "";
   if (field.type === "json") return JSON.stringify(value);
   if (field.type === "time") return date(String(value));
   if (typeof value === "boolean") return value ? "yes" : "no";

@@ -1,10 +1,11 @@
-import { mayWrite } from "../shared/access.ts";
+import { isEverywhere, mayWrite } from "../shared/access.ts";
 import { badge, type Card } from "../shared/card.ts";
 import { type Child, link } from "../shared/dom.ts";
 import { date } from "../shared/format.ts";
 import type { Kind, Resource } from "../shared/registry.ts";
 import type { Dependent } from "../shared/store.ts";
 import { accessCard } from "./access.ts";
+import { certificatesCard } from "./certificates.ts";
 import { healthCard } from "./health.ts";
 import { pipelineCard } from "./pipeline.ts";
 import { usageCard } from "./usage.ts";
@@ -55,6 +56,8 @@ export function relations(kind: Kind, resource: Resource): Card[] {
         }),
         usageCard(namespace, name),
       ];
+    case "domain":
+      return isEverywhere() ? [certificatesCard(namespace, name)] : [];
     default:
       return [];
   }

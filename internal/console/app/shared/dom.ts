@@ -49,6 +49,21 @@ export function fill(element: Element, ...children: Child[]) {
   );
 }
 
+/** Like `fill`, but children with the id of an old one get its focus and its horizontal scroll position. */
+export function redraw(element: Element, ...children: Child[]) {
+  const old = [...element.querySelectorAll("[id]")].map((e) => ({
+    id: e.id,
+    left: e.scrollLeft,
+    focused: e === document.activeElement,
+  }));
+  fill(element, ...children);
+  for (const { id, left, focused } of old) {
+    const successor = document.getElementById(id);
+    if (focused) successor?.focus({ preventScroll: true });
+    if (left) successor?.scrollTo({ left });
+  }
+}
+
 /** The address of a view, as in `#/route/default/shop`. */
 export function href(...path: string[]): string {
   return "#/" + path.map(encodeURIComponent).join("/");

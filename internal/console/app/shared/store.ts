@@ -40,9 +40,9 @@ export interface Dependent {
 export async function dependents(kind: Kind, resource: Resource): Promise<Dependent[]> {
   if (kind.name === "token") return [];
   const users = new Map<string, Dependent[]>();
-  const scoped = listed().filter((k) => k.keys.length > 1);
-  const lists = await Promise.all(scoped.map((k) => list(k, String(resource.namespace ?? resource.name))));
-  for (const [i, kind] of scoped.entries()) {
+  const candidates = listed().filter((k) => k.name !== "namespace");
+  const lists = await Promise.all(candidates.map((k) => list(k, String(resource.namespace ?? resource.name))));
+  for (const [i, kind] of candidates.entries()) {
     for (const resource of lists[i]!) {
       const user = { kind, resource };
       for (const target of references(kind, resource)) {

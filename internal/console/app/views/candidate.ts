@@ -1,6 +1,6 @@
 import { mayWrite } from "../shared/access.ts";
 import { data, withWarnings } from "../shared/api.ts";
-import { button, fill, h } from "../shared/dom.ts";
+import { button, fill, h, redraw } from "../shared/dom.ts";
 import { pathOf } from "../shared/registry.ts";
 import { clock, count, percent } from "../shared/format.ts";
 import { fail, tell } from "../shared/notice.ts";
@@ -60,16 +60,21 @@ const pause = 1000;
 export function candidate(): View {
   const body = h("div", { class: "scroll" });
   let closed = false,
-    timer = 0;
+    timer = 0,
+    shown = "";
   const ask = async () => {
     clearTimeout(timer);
     try {
       const reports = (await data<Report[]>("candidates")).filter((r) => !r.namespace || inScope(r.namespace));
       if (closed) return;
+      const json = JSON.stringify(reports);
       if (!reports.length) fill(body, none());
-      else fill(body, ...reports.reverse().flatMap((r) => [summary(r, actions(r)), findings(r), undecided(r)]));
+      else if (json !== shown)
+        redraw(body, ...reports.reverse().flatMap((r) => [summary(r, actions(r)), findings(r), undecided(r)]));
+      shown = json;
     } catch (e) {
       if (closed) return;
+      shown = "";
       fill(body, empty((e as Error).message));
     }
     timer = setTimeout(ask, pause);
@@ -79,11 +84,13 @@ export function candidate(): View {
     h(
       "div",
       { class: "filters" },
-      button("Abort", () => void end(`candidate?id=${r.id}`, "DELETE", "The candidate was aborted.")),
+      button("Abort", () => void end(`candidate?id=${r.id}`, "DELETE", "The candidate was aborted."), {
+        id: `abort-${r.id}`,
+      }),
       button(
         "Promote",
         () => void end(`candidate/promote?id=${r.id}`, "POST", "The candidate was promoted. It is live."),
-        { class: "primary", disabled: r.state === "broken" || r.state === "aborted" },
+        { id: `promote-${r.id}`, class: "primary", disabled: r.state === "broken" || r.state === "aborted" },
       ),
     );
   const end = (path: string, method: string, text: string) =>

@@ -1,6 +1,6 @@
 import { data } from "../shared/api.ts";
 import { badge } from "../shared/card.ts";
-import { fill, h } from "../shared/dom.ts";
+import { fill, h, redraw } from "../shared/dom.ts";
 import { took } from "../shared/format.ts";
 import { empty, head, type View } from "../shared/view.ts";
 
@@ -44,7 +44,7 @@ export function cluster(): View {
   const ask = async () => {
     try {
       const status = await data<Status>("cluster/status");
-      if (!closed) fill(body, next(status), nodes(status));
+      if (!closed) redraw(body, next(status), nodes(status));
     } catch (e) {
       if (!closed) fill(body, empty((e as Error).message));
     }
@@ -91,7 +91,7 @@ function nodes(status: Status): HTMLElement {
     numbers = ["Lag", "Applied", "Last contact"];
   return h(
     "div",
-    { class: "table card", tabindex: 0, role: "region", "aria-label": "Nodes" },
+    { id: "nodes", class: "table card", tabindex: 0, role: "region", "aria-label": "Nodes" },
     h(
       "table",
       {},

@@ -18,7 +18,7 @@ const maxFields = 5;
 /** The name, then the fields that say something about these resources, then the namespace if they differ in it. */
 export function columnsOf(kind: Kind, all: Resource[]): Column[] {
   const name = kind.keys.at(-1)!;
-  const says = (f: Field) => all.some((r) => !["", "no", "0", "0s", f.default].includes(columnOf(f).text(r)));
+  const says = (f: Field) => all.some((r) => !["", "no", "0", f.default].includes(columnOf(f).text(r)));
   const rank = (f: Field) => (f.required ? 0 : f.refers || f.name === "use" || f.default ? 1 : 2);
   const fields = kind.fields
     .filter((f) => !kind.keys.includes(f.name) && f.name !== "hash")

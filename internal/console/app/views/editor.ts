@@ -259,9 +259,9 @@ export class Editor {
       if (put.value && !typed.value) showText(String(put.value));
       tell(`${title(this.kind.name)} ${nameOf(this.kind, put)} is saved. It is live.`, warnings);
       this.start = this.exists ? typed : undefined;
-      if (this.exists) await this.reload(typed);
-      else if (!finishCreating(put))
-        location.hash = href(this.kind.name, ...keyOf(this.kind, { namespace: "default", ...put }));
+      const address = href(this.kind.name, ...keyOf(this.kind, { namespace: "default", ...put }));
+      if (this.exists || address === location.hash) await this.reload(typed);
+      else if (!finishCreating(put)) location.hash = address;
     } catch (e) {
       this.report(e);
     }
