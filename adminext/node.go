@@ -31,6 +31,7 @@ var nodePaths = []struct {
 	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes, dryRun: reads}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
 	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: reads}}},
+	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, need: writes}}},
 	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, alive: true, need: reads}}},
 	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, need: writes}}},
 	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: schedules, need: reads}}},

@@ -190,6 +190,10 @@ func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (
 			l.fail(lineOf(node, name), "%s: %s and %s are given; one is enough", kind.Name, f.Name, name)
 			return nil, src, false
 		}
+		if l.reader.uploaded {
+			l.fail(lineOf(node, name), "%s: %s: %w", kind.Name, name, errUploaded)
+			return nil, src, false
+		}
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(l.dir, path)
 		}

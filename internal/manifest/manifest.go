@@ -64,6 +64,8 @@ type Reader struct {
 	// Watch is called with each payload file, and with each path that its bundle depends on, also if reading fails.
 	// Calls may be concurrent. Optional.
 	Watch func(path string)
+
+	uploaded bool // see [ReadUpload]
 }
 
 // Files is what resource files have.

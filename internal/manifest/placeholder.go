@@ -162,6 +162,8 @@ func (l *loader) valueOf(f *resource.Field, source, name string) (string, error)
 	var value string
 	what := "the environment variable " + name
 	switch {
+	case l.reader.uploaded:
+		return "", fmt.Errorf("{%s.%s}: %w", source, name, errUploaded)
 	case source == "file":
 		what = "the file " + name
 		if !filepath.IsAbs(name) {

@@ -89,6 +89,10 @@ func (c *converter) passwordHash(u *consumer, o *object) string {
 		c.report(Omitted, o.start, "the basic-auth credential of consumer %s %s", u.name, problem)
 		return ""
 	}
+	if c.MaxPasswords > 0 && len(c.hashes) >= c.MaxPasswords {
+		c.fail(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords)
+		return ""
+	}
 	i := slices.IndexFunc(c.passwordHashes[name], func(hash string) bool {
 		cost, _ := bcrypt.Cost([]byte(hash))
 		return cost == bcrypt.DefaultCost && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil

@@ -27,6 +27,8 @@ type Options struct {
 	Namespace string
 	// Getenv returns the value of a variable, or "".
 	Getenv func(name string) string
+	// MaxPasswords limits the basic-auth passwords, because hashing each is slow by design. Default: no limit.
+	MaxPasswords int
 
 	// passwordHashes has the stored bcrypt hashes by user name. One that still matches is reused, so that repeating
 	// an import changes nothing.

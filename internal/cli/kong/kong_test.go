@@ -438,3 +438,14 @@ func BenchmarkConvert(b *testing.B) {
 		})
 	}
 }
+
+func TestMaxPasswords(t *testing.T) {
+	limited := options()
+	limited.MaxPasswords = 1
+	text := `{_format_version: "3.0", services: [{url: "http://a", routes: [{paths: [/a]}]}], plugins: [{name: basic-auth}], consumers: [
+		{username: a, basicauth_credentials: [{username: a, password: one}]},
+		{username: b, basicauth_credentials: [{username: b, password: two}]}]}`
+	if _, err := kong.Convert([]byte(text), limited); err == nil || !strings.Contains(err.Error(), "more than 1 basic-auth passwords") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,190 @@
+package adminext
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/cli/kong"
+	"github.com/dgate-io/caddy-dgate/internal/cli/openapi"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/text"
+)
+
+// Limits of an upload. dgate-cli takes larger files, because it converts them on the client.
+const (
+	maxUpload          = 4 << 20
+	maxUploadPasswords = 50
+	uploadHint         = "; use dgate-cli import or dgate-cli apply"
+)
+
+// upload is a file to import. Converting it reads neither the server's files nor its environment.
+type upload struct {
+	Name      string `json:"name"`
+	Content   []byte `json:"content"`
+	Namespace string `json:"namespace"`
+	// Upstream replaces the server of an OpenAPI document. Security enforces its security schemes.
+	Upstream string `json:"upstream"`
+	Security bool   `json:"security"`
+}
+
+// converted is the content of an upload.
+type converted struct {
+	format   string
+	objects  []resource.Object
+	warnings []string
+}
+
+// importFile creates the resources of a file, all or none. It replaces only namespaces: merging with existing routes,
+// without losing their guards, is the job of dgate-cli import.
+func importFile(c *call) (*reply, error) {
+	dryRun, err := c.flag("dryRun")
+	if err != nil {
+		return nil, err
+	}
+	file, warnings, err := c.readUpload()
+	if err != nil {
+		return nil, err
+	}
+	found, err := file.convert()
+	if err != nil {
+		return nil, err
+	}
+	if err := change.CheckStrict(c.r.Context(), found.warnings); err != nil {
+		return nil, err
+	}
+	changes := make([]change.Change, len(found.objects))
+	for i, obj := range found.objects {
+		if changes[i].Object = obj; obj.Key().Kind != "namespace" {
+			changes[i].If = state.Condition{Mode: state.Absent}
+		}
+	}
+	body, more, err := c.applyOrPlan(changes, dryRun)
+	if resource.CodeOf(err) == resource.PreconditionFailed {
+		return nil, resource.Errorf(resource.PreconditionFailed, "%v; an upload only creates resources%s", err, uploadHint)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return dataReply(http.StatusOK, struct {
+		applyBody
+		Format string `json:"format"`
+	}{body, found.format}, append(append(warnings, found.warnings...), more...)), nil
+}
+
+func (c *call) readUpload() (file upload, warnings []string, err error) {
+	data, err := readUpTo(2*maxUpload, uploadHint, c.w, c.r) // base64 adds a third
+	if err != nil {
+		return file, nil, err
+	}
+	if err := json.Unmarshal(data, &file); err != nil {
+		return file, nil, &resource.Error{Code: resource.BadRequest, Message: `the body must have a file in base64, as in {"name":"openapi.yaml","content":"…"}`, Err: err}
+	}
+	file.Name, file.Namespace = cmp.Or(file.Name, "upload"), cmp.Or(file.Namespace, c.app.DefaultNamespace())
+	if len(file.Content) > maxUpload {
+		return file, nil, resource.Errorf(resource.TooLarge, "%s is larger than %d MiB%s", file.Name, maxUpload>>20, uploadHint)
+	}
+	if err := c.rights.in(file.Namespace); err != nil {
+		return file, nil, err
+	}
+	warnings, err = c.checkUnknown(data, file)
+	return file, warnings, err
+}
+
+// convert detects the format of the file and returns its resources.
+func (u upload) convert() (found converted, err error) {
+	if u.Content, err = text.Decode(u.Content); err != nil {
+		return found, resource.Errorf(resource.BadRequest, "%s: %v", u.Name, err)
+	}
+	document := openAPIDocument(u.Content)
+	switch {
+	case document != nil:
+		found, err = u.fromOpenAPI(document)
+	case u.Upstream != "" || u.Security:
+		err = errors.New("upstream and security are only for OpenAPI documents")
+	case kong.Detect(u.Content):
+		found, err = u.fromKong()
+	default:
+		found, err = u.fromResourceFile()
+	}
+	switch {
+	case err != nil && found.format == "openapi": // it names the field to set
+		return found, resource.ValidationError(err)
+	case err != nil:
+		return found, resource.Errorf(resource.BadRequest, "%v", err)
+	case len(found.objects) == 0:
+		return found, resource.Errorf(resource.BadRequest, "%s has no resources", u.Name)
+	case len(found.objects) > state.MaxOps:
+		return found, resource.Errorf(resource.TooLarge, "%s has more than %d resources%s", u.Name, state.MaxOps, uploadHint)
+	}
+	return found, nil
+}
+
+// openAPIDocument returns the content as JSON if it is meant as an OpenAPI document, and otherwise nil.
+func openAPIDocument(content []byte) json.RawMessage {
+	var versions struct{ OpenAPI, Swagger json.RawMessage }
+	document, err := manifest.JSON(content)
+	if err != nil || json.Unmarshal(document, &versions) != nil || versions.OpenAPI == nil && versions.Swagger == nil {
+		return nil
+	}
+	return document
+}
+
+func (u upload) fromOpenAPI(document json.RawMessage) (converted, error) {
+	api, err := openapi.Read(document, openapi.Options{
+		Namespace: u.Namespace, Name: u.Name, Security: u.Security,
+		Load: func(string) (json.RawMessage, error) {
+			return nil, errors.New("an uploaded document cannot refer to other files; use dgate-cli import")
+		},
+	})
+	if err != nil {
+		return converted{}, fmt.Errorf("%s: %w", u.Name, err)
+	}
+	found := converted{format: "openapi", objects: []resource.Object{api.Service}}
+	if u.Upstream != "" {
+		api.Service.URLs = []string{u.Upstream}
+	}
+	if api.Service.URLs == nil {
+		return found, resource.Invalid("upstream", "", "is required, because the document specifies no server host")
+	}
+	for _, route := range api.Routes {
+		found.objects = append(found.objects, route)
+	}
+	for _, w := range api.Warnings {
+		found.warnings = append(found.warnings, w.Place+" "+w.Problem)
+	}
+	return found, nil
+}
+
+func (u upload) fromKong() (converted, error) {
+	unset := false
+	result, err := kong.Convert(u.Content, kong.Options{
+		File: u.Name, Namespace: u.Namespace, MaxPasswords: maxUploadPasswords,
+		Getenv: func(string) string { unset = true; return "" },
+	})
+	if err != nil && unset {
+		return converted{}, fmt.Errorf("%w\nan uploaded file has no environment variables; use dgate-cli import", err)
+	}
+	if err != nil {
+		return converted{}, err
+	}
+	found := converted{format: "kong", objects: result.Objects}
+	for _, f := range result.Findings {
+		found.warnings = append(found.warnings, fmt.Sprintf("%s:%d: %s", u.Name, f.Line, f))
+	}
+	return found, nil
+}
+
+func (u upload) fromResourceFile() (converted, error) {
+	listed, err := manifest.ReadUpload(u.Name, u.Content, u.Namespace)
+	found := converted{format: "resources"}
+	for _, r := range listed {
+		found.objects = append(found.objects, r.Object)
+	}
+	return found, err
+}
