@@ -17,6 +17,12 @@ export interface Seen {
   steps?: { name: string; took: number }[];
   service?: string;
   upstream?: string;
+  /** The URL that gave no response or a 5xx, also if a retry then succeeded. */
+  failedUpstream?: string;
+  consumer?: string;
+  user?: string;
+  client?: string;
+  canary?: string;
   policy?: string;
   reason?: string;
   level?: string;
@@ -29,7 +35,8 @@ const patience = 60_000;
 /** What passes through the gateway, for all views. */
 export const requests = new Bounded<Seen>(5000);
 export const lines = new Bounded<Seen>(2000);
-export const total = new Series();
+const total = new Series();
+const namespaces = new SeriesMap(200);
 export const routes = new SeriesMap(200);
 export const services = new SeriesMap(200);
 /** How many requests could not be shown, because there were too many at once. */
@@ -47,6 +54,11 @@ let leaving = 0;
 export function listen(listener: (added: Seen[]) => void): () => void {
   listeners.add(listener);
   return () => listeners.delete(listener);
+}
+
+/** The requests of a namespace, or of all if it is empty. */
+export function totalOf(namespace: string): Series {
+  return namespace ? namespaces.get(namespace) : total;
 }
 
 /** The second that has not ended yet. */
@@ -112,9 +124,12 @@ function take(batch: { events?: Seen[]; missed?: number }) {
 function count(event: Seen, second: number) {
   const failed = event.status! >= 500;
   const series = [total];
+  if (event.namespace) series.push(namespaces.get(event.namespace));
   if (event.route) series.push(routes.get(`${event.namespace}/${event.route}`));
-  if (event.service) series.push(services.get(`${event.namespace}/${event.service}`));
   for (const s of series) s.add(second, event.took ?? 0, failed);
+  // A service is not to blame for a hook's error, but it is for an attempt that a retry has hidden.
+  if (event.service && (event.upstream || event.failedUpstream))
+    services.get(`${event.namespace}/${event.service}`).add(second, event.took ?? 0, !!event.failedUpstream);
 }
 
 function tell(added: Seen[]) {

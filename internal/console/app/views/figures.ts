@@ -2,7 +2,8 @@ import { Chart, figure } from "../shared/chart.ts";
 import { fill, h } from "../shared/dom.ts";
 import { amount, percent, took } from "../shared/format.ts";
 import { eachSecond, span } from "../shared/stats.ts";
-import { missed, now, total } from "../shared/stream.ts";
+import { scope } from "../shared/scope.ts";
+import { missed, now, totalOf } from "../shared/stream.ts";
 
 /** Over how many seconds the large figures are. */
 const recent = 5;
@@ -18,7 +19,8 @@ export function figures(): { element: HTMLElement; draw(): void } {
   const speed = figure("Latency", charts.speed);
   const errors = figure("Errors", charts.errors);
   const draw = () => {
-    const second = now();
+    const second = now(),
+      total = totalOf(scope());
     total.advance(second);
     charts.rate.draw([eachSecond(second, (s) => total.requests(s))], 10);
     charts.speed.draw(

@@ -1,13 +1,14 @@
 import { fill, h } from "../shared/dom.ts";
+import { parsePeriod } from "../shared/filter.ts";
 import { choice, head, type View } from "../shared/view.ts";
 import { figures } from "./figures.ts";
 import { RequestList } from "./requests.ts";
 import { traffic } from "./traffic.ts";
 
 /** Live shows requests as they pass, and how many, how fast and how well they are answered. */
-export function live([text = ""]: string[]): View {
+export function live([text = "", period]: string[]): View {
   const graphs = figures();
-  const list = new RequestList(text);
+  const list = new RequestList(text, parsePeriod(period));
   const tables = { requests: list, routes: traffic("route"), services: traffic("service") };
   const body = h("div", { class: "live-body" }, list.element);
   let shown: keyof typeof tables = "requests";

@@ -1,15 +1,33 @@
-import { h, link } from "../shared/dom.ts";
+import { Dashboard } from "../overview/dashboard.ts";
+import { firstSteps } from "../overview/start.ts";
+import { h } from "../shared/dom.ts";
+import { type Ranking, stats } from "../shared/metrics.ts";
+import { inScope } from "../shared/scope.ts";
+import { list } from "../shared/store.ts";
 import { head, type View } from "../shared/view.ts";
-import { figures } from "./figures.ts";
 
-/** Overview is the first page of the console. */
-export function overview(_path: string[]): View {
-  const graphs = figures();
-  const timer = setInterval(graphs.draw, 1000);
-  graphs.draw();
-  return {
-    title: "Overview",
-    element: h("div", { class: "view" }, head("Overview", link(["live"], "Requests")), graphs.element),
-    close: () => clearInterval(timer),
+type Page = Pick<View, "element" | "close">;
+
+/** Overview is the first page: a dashboard, or first steps if there is no route. Its path is a time range and a filter term, or "start". */
+export function overview([range = "", term = ""]: string[]): View {
+  const closed = new AbortController(),
+    element = h("div", { class: "page" }, h("div", { class: "view", "aria-busy": "true" }, head("Overview")));
+  let page: Page | undefined;
+  const show = (shown: Page) => element.replaceChildren((page = shown).element);
+  if (range) show(range === "start" ? firstSteps() : new Dashboard(range, term));
+  else
+    void isUnused(closed.signal)
+      .catch(() => false) // the dashboard reports the error and retries
+      .then((unused) => closed.signal.aborted || show(unused ? firstSteps() : new Dashboard("", "")));
+  const close = () => {
+    closed.abort();
+    page?.close?.();
   };
+  return { title: "Overview", element, close };
+}
+
+/** Reports whether there is no route, and none has had a request today. A busy gateway is spared the list of its routes. */
+async function isUnused(signal: AbortSignal): Promise<boolean> {
+  const { rows } = await stats<Ranking>("routes", { since: "24h", sort: "requests" }, signal);
+  return !rows.some((row) => row.name) && !(await list("route")).some((route) => inScope(route.namespace));
 }

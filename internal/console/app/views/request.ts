@@ -1,7 +1,8 @@
 import { api, data } from "../shared/api.ts";
 import { button, type Child, fill, h, link } from "../shared/dom.ts";
 import { facts } from "../shared/facts.ts";
-import { clock, took } from "../shared/format.ts";
+import { clock, date, took } from "../shared/format.ts";
+import { qualified } from "../shared/metrics.ts";
 import { stepList } from "../shared/steps.ts";
 import { lines, type Seen } from "../shared/stream.ts";
 import { statusClass } from "../shared/status.ts";
@@ -31,9 +32,12 @@ interface Explained {
   others: { kind: string; namespace: string; name: string; why: string }[];
 }
 
+/** The explanation is of the current configuration, which may have changed since a stored request. */
+const whyTitle = "Where it would go now";
+
 /** All about one request: what happened to it, and why it went where it did. */
 export function requestPanel(seen: Seen, close: () => void): HTMLElement {
-  const why = h("section", { "aria-busy": "true" }, h("h3", {}, "Why"));
+  const why = h("section", { "aria-busy": "true" }, h("h3", {}, whyTitle));
   void explain(seen, why);
   const namespace = seen.namespace ?? "";
   return h(
@@ -44,11 +48,16 @@ export function requestPanel(seen: Seen, close: () => void): HTMLElement {
       ["Status", h("span", { class: statusClass(seen.status!) }, seen.status)],
       ["Reason", seen.reason],
       ["Policy", seen.policy],
+      ["Consumer", seen.consumer && link(["consumer", namespace, seen.consumer], seen.consumer)],
+      ["User", seen.user],
+      ["Client", seen.client],
       ["Host", seen.host],
-      ["Time", `${clock(seen.time)}, ${took(seen.took ?? 0)}`],
-      ["Route", seen.route && link(["route", namespace, seen.route], seen.route)],
+      ["Time", `${new Date(seen.time).toDateString() === new Date().toDateString() ? clock(seen.time) : date(seen.time)}, ${took(seen.took ?? 0)}`],
+      ["Route", seen.route && link(["route", namespace, seen.route], qualified(namespace, seen.route))],
       ["Service", seen.service && link(["service", namespace, seen.service], seen.service)],
       ["Upstream", seen.upstream],
+      ["Failed upstream", seen.failedUpstream],
+      ["Canary", seen.canary],
       ["Node", seen.node],
     ]),
     steps(seen),
@@ -103,7 +112,7 @@ async function explain(seen: Seen, place: HTMLElement) {
     });
     place.append(facts(words(answer)), ...near(answer));
   } catch (e) {
-    fill(place, h("h3", {}, "Why"), h("p", { class: "muted" }, (e as Error).message));
+    fill(place, h("h3", {}, whyTitle), h("p", { class: "muted" }, (e as Error).message));
   }
   place.removeAttribute("aria-busy");
 }

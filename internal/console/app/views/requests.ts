@@ -1,7 +1,11 @@
-import { button, eachFrame, fill, h } from "../shared/dom.ts";
+import { periodText } from "../shared/axes.ts";
+import { button, eachFrame, fill, h, href } from "../shared/dom.ts";
+import { caller, ended, Filter, type Period, periodQuery } from "../shared/filter.ts";
 import { clock, took } from "../shared/format.ts";
+import { qualified } from "../shared/metrics.ts";
 import { Rows } from "../shared/rows.ts";
 import { statusClass } from "../shared/status.ts";
+import { StoredFailures } from "../shared/stored.ts";
 import { listen, problem, requests, type Seen } from "../shared/stream.ts";
 import { choice } from "../shared/view.ts";
 import { requestPanel } from "./request.ts";
@@ -14,9 +18,9 @@ const statuses = [
   ["5", "5xx"],
 ] as const;
 
-const columns = ["Time", "Status", "Duration", "Method", "Request", "Route", "Handled by"];
+const columns = ["Time", "Status", "Duration", "Method", "Request", "Route", "Consumer", "Handled by"];
 
-/** RequestList shows requests as they pass, the newest first, and all about the one that is chosen. */
+/** RequestList shows the stored failed requests and those that pass, the newest first, and all about the one that is chosen. */
 export class RequestList {
   readonly element: HTMLElement;
   readonly filters: HTMLElement;
@@ -33,13 +37,19 @@ export class RequestList {
     open: (seen) => this.open(seen),
   });
   private readonly stop = listen((added) => this.add(added));
+  private readonly note = h("p", { class: "live-note muted", role: "status" });
+  private readonly stored = new StoredFailures(() => this.flow({}));
+  private readonly period: Period | undefined;
+  private filter = new Filter("");
+  private connected = !problem;
   private shown: Seen[] = [];
   private fresh = 0;
   private status = "";
   private paused = false;
   private held = false;
 
-  constructor(text: string) {
+  constructor(text: string, period?: Period) {
+    this.period = period;
     const again = () => this.choose();
     this.search = h("input", {
       type: "search",
@@ -48,10 +58,11 @@ export class RequestList {
       value: text,
       on: { input: again },
     });
-    this.search.placeholder = "Path, host, route, service …";
+    this.search.placeholder = "Path, route, consumer, reason …";
     this.filters = h(
       "div",
       { class: "filters" },
+      period && h("a", { class: "button", href: href("live", text), title: "Show all times" }, `${periodText(period)} ✕`),
       this.search,
       choice("Status", statuses, "", (s) => this.choose(s)),
       this.pause,
@@ -61,7 +72,7 @@ export class RequestList {
       { class: "live-row list-head", "aria-hidden": true },
       ...columns.map((name) => h("span", {}, name)),
     );
-    this.element = h("div", { class: "live-list" }, head, this.rows.element, this.state, this.panel);
+    this.element = h("div", { class: "live-list" }, head, this.rows.element, this.note, this.state, this.panel);
     this.element.addEventListener("keydown", (e) => e.key === "Escape" && this.shut());
     this.rows.element.addEventListener("pointerenter", (e) => this.flow({ held: e.pointerType === "mouse" }));
     this.rows.element.addEventListener("pointerleave", () => this.flow({ held: false }));
@@ -70,6 +81,7 @@ export class RequestList {
 
   close() {
     this.stop();
+    this.stored.close();
     this.rows.close();
   }
 
@@ -83,14 +95,22 @@ export class RequestList {
   /** Begins anew with what is kept. */
   private choose(status = this.status) {
     this.status = status;
-    this.shown = requests.filter((seen) => this.fits(seen));
+    this.filter = new Filter(this.search.value);
+    this.stored.select({
+      ...this.filter.query,
+      ...(this.period ? periodQuery(this.period) : { since: "24h" }),
+      status: status >= "4" ? `${status}xx` : undefined,
+    });
+    this.shown = this.stored.merge(requests.filter(() => true)).filter((seen) => this.fits(seen));
     this.draw();
   }
 
   private add(added: Seen[]) {
+    if (!problem && !this.connected) void this.stored.reload(); // for what failed while the stream was down
+    this.connected = !problem;
     if (this.paused || this.held) return;
     for (const seen of added) {
-      if (!this.fits(seen)) continue;
+      if (!this.fits(seen) || this.stored.has(seen)) continue;
       this.shown.push(seen);
       this.fresh++;
     }
@@ -100,21 +120,19 @@ export class RequestList {
 
   private fits(seen: Seen): boolean {
     if (!String(seen.status).startsWith(this.status)) return false;
-    const { method, host, path, namespace, route = "", service = "", upstream = "", status } = seen;
-    const all =
-      `${method} ${host}${path} ${namespace}/${route} ${service} ${upstream} ${status}`.toLowerCase();
-    return this.search.value
-      .toLowerCase()
-      .split(/\s+/)
-      .every((word) => all.includes(word));
+    if (this.period && (ended(seen) < this.period.from || ended(seen) >= this.period.to)) return false;
+    return this.filter.matches(seen);
   }
 
   private show() {
     const { shown } = this;
     this.rows.set(shown.length, (i) => shown[shown.length - 1 - i]!, this.fresh);
     this.fresh = 0;
-    const nothing = requests.length ? "No recent request matches." : "Waiting for requests …";
-    fill(this.state, problem || (shown.length ? "" : nothing));
+    const filtered = this.period || this.status || this.search.value;
+    const nothing = filtered ? "No recent request matches." : "Waiting for requests …";
+    fill(this.state, shown.length ? "" : problem || nothing);
+    const note = (shown.length && problem) || this.stored.note;
+    if (note !== this.note.textContent) fill(this.note, note);
   }
 
   private open(seen: Seen) {
@@ -139,11 +157,12 @@ function row(seen: Seen): HTMLElement {
     "div",
     { class: "live-row" },
     h("time", {}, clock(seen.time)),
-    h("span", { class: statusClass(seen.status!) }, seen.status),
+    h("span", { class: statusClass(seen.status!) || (seen.failedUpstream && "warn") }, seen.status),
     h("span", {}, took(seen.took ?? 0)),
     h("span", {}, seen.method),
     h("span", { class: "path" }, h("span", { class: "host" }, seen.host), seen.path),
-    h("span", {}, seen.route ?? "–"),
-    h("span", {}, by),
+    h("span", {}, seen.route ? qualified(seen.namespace, seen.route) : "–"),
+    h("span", {}, caller(seen)),
+    h("span", {}, by, seen.failedUpstream && seen.status! < 400 && ", retried"),
   );
 }

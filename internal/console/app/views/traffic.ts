@@ -1,6 +1,8 @@
 import { fill, h, link } from "../shared/dom.ts";
 import { amount, percent, took } from "../shared/format.ts";
 import { Chart } from "../shared/chart.ts";
+import { qualified } from "../shared/metrics.ts";
+import { inScope } from "../shared/scope.ts";
 import { eachSecond, type Series, span } from "../shared/stats.ts";
 import { begun, now, routes, services } from "../shared/stream.ts";
 
@@ -42,9 +44,9 @@ export function traffic(kind: "route" | "service"): { element: HTMLElement; draw
   );
   const draw = () => {
     const second = now();
-    const busy = all.entries().filter(([, s]) => {
+    const busy = all.entries().filter(([name, s]) => {
       s.advance(second);
-      return s.requests(second, span - 1) > 0;
+      return inScope(name.split("/")[0]) && s.requests(second, span - 1) > 0;
     });
     busy.sort(
       (a, b) => b[1].requests(second, span - 1) - a[1].requests(second, span - 1) || a[0].localeCompare(b[0]),
@@ -71,11 +73,12 @@ class Row {
   private readonly latency = new Chart([{ class: "soft" }, { class: "main" }]);
   private readonly cells = Array.from({ length: 4 }, () => h("td"));
 
-  constructor(kind: string, name: string) {
+  constructor(kind: string, key: string) {
+    const [namespace = "", name = ""] = key.split("/");
     this.element = h(
       "tr",
       {},
-      h("th", { scope: "row" }, link([kind, ...name.split("/")], name.replace(/^default\//, ""))),
+      h("th", { scope: "row" }, link([kind, namespace, name], qualified(namespace, name))),
       h("td", {}, this.rate.element),
       this.cells[0]!,
       h("td", {}, this.latency.element),

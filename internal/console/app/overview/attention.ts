@@ -1,0 +1,145 @@
+import { type Child, h, href } from "../shared/dom.ts";
+import { refill } from "../shared/focus.ts";
+import { ago, amount, count, date } from "../shared/format.ts";
+import { type Merged, qualified, stats } from "../shared/metrics.ts";
+
+interface Upstream {
+  namespace: string;
+  service: string;
+  url?: string;
+  address?: string;
+  nodes: string[];
+  since?: string;
+  error: string;
+  healthy: number;
+  total: number;
+}
+
+interface Certificate {
+  namespace: string;
+  domain: string;
+  names: string[];
+  notAfter: string;
+}
+
+interface Quota {
+  namespace: string;
+  consumer: string;
+  name?: string;
+  window: string;
+  limit: number;
+  used: number;
+  reset?: string;
+}
+
+/** Something that needs attention, with a link to its resource. */
+interface Item {
+  path: string[];
+  title: string;
+  state: string;
+  severe: boolean;
+  details: Child[];
+}
+
+function upstream(u: Upstream): Item {
+  return {
+    path: ["service", u.namespace, u.service],
+    title: qualified(u.namespace, u.service),
+    state: `${u.healthy} of ${u.total} healthy`,
+    severe: true,
+    details: [
+      u.url ?? u.address,
+      u.error,
+      [u.since && `Began ${ago(u.since)}`, `seen by ${u.nodes.join(", ")}`].filter(Boolean).join(", "),
+    ],
+  };
+}
+
+function certificate(c: Certificate): Item {
+  const days = (Date.parse(c.notAfter) - Date.now()) / 86_400_000;
+  return {
+    path: ["domain", c.namespace, c.domain],
+    title: qualified(c.namespace, c.domain),
+    state:
+      days < 0 ? "expired" : `${days < 1 ? count(Math.ceil(days * 24), "hour") : count(Math.floor(days), "day")} left`,
+    severe: days < 3,
+    details: [c.names.join(", "), `Valid until ${date(c.notAfter)}`],
+  };
+}
+
+function quota(q: Quota): Item {
+  const used = `${amount(q.used)} of ${amount(q.limit)} per ${q.window}`;
+  return {
+    path: ["consumer", q.namespace, q.consumer],
+    title: qualified(q.namespace, q.consumer),
+    state: q.used >= q.limit ? "quota used up" : `${Math.floor((q.used / q.limit) * 100)} % used`,
+    severe: q.used >= q.limit,
+    details: [[q.name, used, q.reset && `resets ${date(q.reset)}`].filter(Boolean).join(" · ")],
+  };
+}
+
+/** A tile that lists what one endpoint reports as of now. */
+export interface Watchlist {
+  element: HTMLElement;
+  /** Loads the list, and returns the nodes that it lacks. */
+  load(signal: AbortSignal): Promise<string[]>;
+}
+
+function watchlist<K extends string, T>(path: K, title: string, fine: string, item: (entry: T) => Item): Watchlist {
+  const body = h("div", { class: "tile-body" }, h("p", { class: "muted" }, "Loading …")),
+    total = h("span", { class: "muted" });
+  const load = async (signal: AbortSignal) => {
+    try {
+      const response = await stats<Merged & Record<K, T[]> & { more: number; incomplete?: true }>(path, {}, signal);
+      const entries = response[path] as T[],
+        items = entries.slice(0, 50).map(item),
+        more = entries.length - items.length + response.more;
+      const partial = response.incomplete || response.missing.length > 0;
+      total.textContent = items.length ? amount(items.length + more) : "";
+      refill(
+        body,
+        items.length
+          ? h("ul", { class: "entries" }, ...items.map(entry))
+          : h("p", { class: partial ? "muted" : "fine" }, fine),
+        more > 0 && h("p", { class: "muted" }, `and ${amount(more)} more`),
+        response.incomplete && h("p", { class: "warn" }, "There are too many to check them all."),
+      );
+      return response.missing;
+    } catch (e) {
+      total.textContent = "";
+      refill(body, h("p", { class: "muted" }, `Unknown: ${(e as Error).message}`));
+      return [];
+    }
+  };
+  return {
+    element: h("section", { class: `card tile ${path}` }, h("header", {}, h("h2", {}, title), total), body),
+    load,
+  };
+}
+
+function entry({ path, title, state, severe, details }: Item): HTMLElement {
+  return h(
+    "li",
+    {},
+    h(
+      "a",
+      { class: "entry", href: href(...path) },
+      h(
+        "span",
+        { class: "entry-head" },
+        h("b", {}, title),
+        h("span", { class: severe ? "badge bad" : "badge warn" }, state),
+      ),
+      ...details.filter(Boolean).map((text) => h("small", { class: "clamp" }, text)),
+    ),
+  );
+}
+
+/** The tiles of unhealthy upstreams, consumers near their quota and expiring certificates. */
+export function watchlists(): Watchlist[] {
+  return [
+    watchlist("upstreams", "Upstreams", "None is unhealthy", upstream),
+    watchlist("quotas", "Quotas", "No consumer is near a quota", quota),
+    watchlist("certificates", "Certificates", "None expires soon", certificate),
+  ];
+}

@@ -1,0 +1,181 @@
+import { periodText } from "../shared/axes.ts";
+import { mayWrite } from "../shared/access.ts";
+import { onReconnect } from "../shared/connection.ts";
+import { fill, h, href, link } from "../shared/dom.ts";
+import { Filter, parsePeriod, type Period, periodQuery } from "../shared/filter.ts";
+import { refill } from "../shared/focus.ts";
+import { clock, count } from "../shared/format.ts";
+import { qualified, type Query, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
+import { choice, head } from "../shared/view.ts";
+import { watchlists } from "./attention.ts";
+import { changeList, ChangeLog } from "./changes.ts";
+import { Charts } from "./charts.ts";
+import { Inspector } from "./inspector.ts";
+import { ranking, rankingSize } from "./ranking.ts";
+
+/** The time ranges, each with a step that makes bars wide enough to select. */
+const steps = new Map([
+  ["15m", "10s"],
+  ["1h", "1m"],
+  ["6h", "5m"],
+  ["24h", "15m"],
+]);
+
+/** The pause between two updates, in milliseconds. */
+const interval = 10_000;
+
+/** Dashboard shows the statistics of a time range, and keeps them up to date while the page is visible. */
+export class Dashboard {
+  readonly element: HTMLElement;
+  private readonly closed = new AbortController();
+  private readonly log = new ChangeLog();
+  private readonly alerts = h("div", { class: "alerts", role: "status" });
+  private readonly changes = h("div", { class: "tile-body" });
+  private readonly watchlists = watchlists();
+  private readonly routes = ranking("route", (term) => this.inspect(term));
+  private readonly services = ranking("service", (term) => this.inspect(term));
+  private readonly inspector = new Inspector({
+    log: this.log,
+    select: (period) => this.charts.select(period),
+    reverted: () => void this.update(),
+  });
+  private readonly charts: Charts;
+  /** The route or service that the charts are limited to. */
+  private readonly subject: Query;
+  private readonly range: string;
+  private shown: Period | undefined;
+  private loading = new AbortController();
+  private timer = 0;
+
+  /** `range` is a key of `steps` or a fixed period, and `term` is a filter term or empty. */
+  constructor(range: string, term: string) {
+    const fixed = parsePeriod(range),
+      { namespace, route, service } = new Filter(term).query;
+    this.subject = route ? { namespace, route } : service ? { namespace, service } : {};
+    this.range = fixed || steps.has(range) ? range : "1h";
+    const name = route ?? service,
+      kind = route ? "route" : "service";
+    this.charts = new Charts(this.subject.service ? "Attempts" : "Requests", {
+      openPeriod: (period) => this.inspector.showPeriod(period, name ? term : ""),
+      openMarkers: (markers) => this.inspector.showMarkers(markers),
+    });
+    const ranges = [...steps.keys()].map((key): [string, string] => [key, key]);
+    if (fixed) ranges.unshift([range, periodText(fixed)]);
+    const choose = (chosen: string) => {
+      location.hash = href("overview", chosen, ...(name ? [term] : []));
+      // The shell opens a new dashboard, whose choice keeps the focus.
+      addEventListener("hashchange", () => document.querySelector<HTMLElement>(".overview .choice :checked")?.focus(), {
+        once: true,
+      });
+    };
+    const changes = h(
+      "section",
+      { class: "card tile recent" },
+      h("header", {}, h("h2", {}, "Recent changes"), link(["history"], "History")),
+      this.changes,
+    );
+    this.element = h(
+      "div",
+      { class: "view overview" },
+      head(
+        "Overview",
+        name &&
+          h(
+            "span",
+            { class: "muted" },
+            `of ${kind} `,
+            link([kind, namespace ?? "default", name], qualified(namespace, name)),
+            " · ",
+            link(["overview"], "All traffic"),
+          ),
+        mayWrite() && !name && link(["overview", "start"], "Add an API"),
+        choice("Time range", ranges, this.range, choose),
+      ),
+      this.alerts,
+      h(
+        "div",
+        { class: "board" },
+        this.charts.totals,
+        h("div", { class: "watchlists" }, ...this.watchlists.map((w) => w.element), changes),
+        this.charts.element,
+        !name && h("div", { class: "rankings" }, this.routes.element, this.services.element),
+      ),
+      this.inspector.element,
+    );
+    document.addEventListener("visibilitychange", () => void this.update(), { signal: this.closed.signal });
+    this.closed.signal.addEventListener(
+      "abort",
+      onReconnect(() => void this.update()),
+    );
+    void this.update();
+  }
+
+  close() {
+    this.closed.abort();
+    clearTimeout(this.timer);
+    this.charts.close();
+  }
+
+  private inspect(term: string) {
+    if (this.shown) this.inspector.showPeriod(this.shown, term);
+  }
+
+  private async update() {
+    clearTimeout(this.timer);
+    this.loading.abort();
+    if (document.hidden && this.shown) return;
+    this.loading = new AbortController();
+    const signal = AbortSignal.any([this.closed.signal, this.loading.signal]);
+    const fixed = parsePeriod(this.range),
+      range = fixed ? periodQuery(fixed) : { since: this.range };
+    const results = await Promise.allSettled([
+      this.loadCharts({ ...range, step: fixed ? stepFor(fixed) : steps.get(this.range) }, signal),
+      ...(this.subject.route || this.subject.service ? [] : (["routes", "services"] as const)).map(async (kind) => {
+        const response = await stats<Ranking>(kind, { ...range, limit: String(rankingSize) }, signal);
+        this[kind].draw(response);
+        return response.missing;
+      }),
+      ...this.watchlists.map((w) => w.load(signal)),
+    ]);
+    if (signal.aborted) return;
+    const missing = [...new Set(results.flatMap((r) => (r.status === "fulfilled" ? r.value : [])))].sort();
+    this.alert(missing, results.find((r) => r.status === "rejected")?.reason);
+    this.timer = setTimeout(() => void this.update(), interval);
+  }
+
+  private async loadCharts(query: Query, signal: AbortSignal): Promise<string[]> {
+    const series = await stats<TimeSeries>("", { ...query, ...this.subject }, signal);
+    this.shown = { from: Date.parse(series.from), to: Date.parse(series.to) };
+    try {
+      await this.log.load(this.shown.from, signal);
+      const recent = this.log.all.slice(0, 4);
+      refill(
+        this.changes,
+        recent.length
+          ? changeList(recent, (index) => this.inspector.showChange(index))
+          : h("p", { class: "muted" }, "None"),
+      );
+    } finally {
+      if (!signal.aborted) this.charts.draw(series, this.log.markers());
+    }
+    return series.missing;
+  }
+
+  private alert(missing: string[], error: Error | undefined) {
+    const { cutAt } = this.log;
+    const texts = [
+      error && `This page is not up to date. ${error.message}`,
+      missing.length > 0 &&
+        `${count(missing.length, "node")} did not respond: ${missing.join(", ")}. The figures are incomplete.`,
+      cutAt &&
+        Date.parse(cutAt) > this.shown!.from &&
+        `There are too many changes to mark those before ${clock(cutAt)}.`,
+    ].filter((text) => typeof text === "string");
+    if (texts.join("") !== this.alerts.textContent) fill(this.alerts, ...texts.map((text) => h("p", {}, text))); // a screen reader announces it once
+  }
+}
+
+/** The least step that divides a period into at most 120 bars. */
+function stepFor({ from, to }: Period): string {
+  return `${Math.ceil((to - from) / 120_000)}s`;
+}

@@ -1,0 +1,190 @@
+import { periodText } from "../shared/axes.ts";
+import { button, type Child, fill, h, href } from "../shared/dom.ts";
+import { ended, Filter, type Period, periodQuery, periodSegment } from "../shared/filter.ts";
+import { amount, count } from "../shared/format.ts";
+import type { Marker } from "../shared/markers.ts";
+import { errors, type Failures, type Query, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
+import type { Seen } from "../shared/stream.ts";
+import { changePanel, type Transaction } from "../views/transaction.ts";
+import { requestPanel } from "../views/request.ts";
+import { type Cause, causeEntry, causes, involving, type Suspect } from "./causes.ts";
+import { changeList, type ChangeLog } from "./changes.ts";
+import { ranking } from "./ranking.ts";
+
+/** How many causes the panel lists, and how many changes of a marker. */
+const maxCauses = 10,
+  maxChanges = 200;
+
+export interface InspectorOptions {
+  log: ChangeLog;
+  /** Is called with the period that the panel is about, or without one. */
+  select(period?: Period): void;
+  reverted(): void;
+}
+
+/** Inspector is the overview's side panel: the failed requests of a period and the changes before them. */
+export class Inspector {
+  readonly element = h("aside", { class: "panel inspector", hidden: true, tabindex: -1, "aria-label": "Details" });
+  private readonly options: InspectorOptions;
+  private loading = new AbortController();
+  private opener: Element | null = null;
+
+  constructor(options: InspectorOptions) {
+    this.options = options;
+    this.element.addEventListener("keydown", (e) => e.key === "Escape" && this.close());
+  }
+
+  close() {
+    this.loading.abort();
+    this.element.hidden = true;
+    this.options.select();
+    if (this.opener instanceof HTMLElement) this.opener.focus({ preventScroll: true });
+  }
+
+  /** Shows the failed requests of a period. `subject` is a filter term, or empty. */
+  showPeriod(period: Period, subject: string) {
+    const body = h("div", { "aria-busy": "true" }, h("p", { class: "muted" }, "Loading …"));
+    const links = h(
+      "p",
+      { class: "links" },
+      h("a", { class: "button", href: href("live", subject, periodSegment(period)) }, "List the requests"),
+      h(
+        "a",
+        { class: "button", href: href("overview", periodSegment(widened(period)), subject) },
+        subject && period.to - period.from > 600_000 ? "Show its charts" : "Zoom in",
+      ),
+    );
+    if (subject)
+      links.append(
+        h("a", { class: "button", href: href(...subject.split(/[:/]/)) }, `Open the ${subject.split(":")[0]}`),
+      );
+    const title = periodText(period) + (subject && ` · ${subject.replace(":", " ")}`);
+    const page = h("div", {}, this.header(title), links, body);
+    this.show(page);
+    this.options.select(period);
+    const { signal } = this.loading;
+    this.failures(period, subject, signal, () => this.show(page))
+      .catch((e: Error) => [h("p", { class: "bad", role: "alert" }, e.message)])
+      .then((content) => {
+        fill(body, ...content);
+        body.removeAttribute("aria-busy");
+      });
+  }
+
+  /** Shows the change of a marker, or lists them if it has several. */
+  showMarkers(markers: Marker[]) {
+    this.options.select();
+    if (markers.length === 1) return this.showChange(markers[0]!.index);
+    const indexes = new Set(markers.slice(0, maxChanges).map((m) => m.index));
+    const listed = this.options.log.all.filter((t) => indexes.has(t.index));
+    const page: HTMLElement = h(
+      "div",
+      {},
+      this.header(count(markers.length, "change")),
+      changeList(listed, (index) => this.showChange(index, () => this.show(page))),
+      markers.length > maxChanges && h("p", {}, h("a", { href: href("history") }, "History has the others")),
+    );
+    this.show(page);
+  }
+
+  showChange(index: number, back?: () => void) {
+    const page = h("div", { class: "change-details" });
+    this.show(page, back);
+    void changePanel(index, page, () => this.close(), this.options.reverted);
+  }
+
+  private show(page: HTMLElement, back?: () => void) {
+    this.loading.abort();
+    this.loading = new AbortController();
+    if (!this.element.contains(document.activeElement)) this.opener = document.activeElement;
+    fill(this.element, back && button("← Back", back, { class: "quiet back" }), page);
+    this.element.hidden = false;
+    this.element.scrollTop = 0;
+    this.element.focus();
+  }
+
+  private header(title: string): HTMLElement {
+    return h(
+      "header",
+      {},
+      h("h2", {}, title),
+      button("Close", () => this.close(), { class: "quiet" }),
+    );
+  }
+
+  private async failures(period: Period, subject: string, signal: AbortSignal, back: () => void): Promise<Child[]> {
+    const query: Query = { ...new Filter(subject).query, ...periodQuery(period) },
+      { namespace, route, service } = query;
+    const [{ events, missing }, { total }] = await Promise.all([
+      stats<Failures>("failures", { ...query, limit: "1000" }, signal),
+      stats<TimeSeries>("", query, signal),
+    ]);
+    const groups = causes(events),
+      failed = groups[0]?.[0];
+    // Nodes drop the details of old failures, but their counts still name the routes.
+    const partial = events.length < errors(total);
+    const counted = partial && !subject ? await stats<Ranking>("routes", { ...query, limit: "5" }, signal) : undefined;
+    const worst = counted?.rows.find((row) => row.name && errors(row) > 0);
+    const suspect: Suspect | undefined =
+      worst && (!failed || (failed.status! < 500 && worst.status["5xx"] > 0))
+        ? { namespace: worst.namespace, route: worst.name }
+        : (failed ?? (subject ? { namespace, route, service } : undefined));
+    const table = ranking("route", (term) => this.showPeriod(period, term));
+    if (counted) table.draw(counted);
+    const openRequest = (seen: Seen) =>
+      this.show(
+        requestPanel(seen, () => this.close()),
+        back,
+      );
+    const list = (some: Cause[]) =>
+      h("ul", { class: "entries causes" }, ...some.map((cause) => h("li", {}, causeEntry(cause, openRequest))));
+    return [
+      missing.length > 0 && h("p", { class: "warn" }, `Missing: the requests of ${missing.join(", ")}.`),
+      h("h3", {}, "Failed requests"),
+      h(
+        "p",
+        { class: "muted" },
+        `${amount(errors(total))} of ${count(total.requests, service ? "attempt" : "request")} failed.`,
+        partial &&
+          (events.length
+            ? ` Details of ${amount(events.length)} are available.`
+            : " Newer failures have replaced their details."),
+      ),
+      counted && h("div", { class: "ranking" }, table.body),
+      list(groups.slice(0, 3)),
+      groups.length > 3 &&
+        h(
+          "details",
+          {},
+          h("summary", {}, count(groups.length - 3, "more cause")),
+          list(groups.slice(3, maxCauses)),
+          groups.length > maxCauses && h("p", { class: "muted" }, "List the requests to see the others."),
+        ),
+      h("h3", {}, "Changes before"),
+      await this.changesBefore(suspect === failed && failed ? ended(failed) : period.to, suspect, signal, back),
+    ];
+  }
+
+  /** Lists the last changes before a time, beginning with the last one that involves the suspect. */
+  private async changesBefore(
+    end: number,
+    suspect: Suspect | undefined,
+    signal: AbortSignal,
+    back: () => void,
+  ): Promise<HTMLElement> {
+    const before = this.options.log.all.filter((t) => Date.parse(t.time) <= end);
+    const involved = suspect && before.find(await involving(suspect, signal));
+    const listed = [...new Set([...(involved ? [involved] : []), ...before.slice(0, 3)])];
+    if (!listed.length)
+      return h("p", { class: "muted" }, "See ", h("a", { href: href("history") }, "History"), " for older changes.");
+    const note = (t: Transaction) =>
+      t === involved && h("span", { class: "badge" }, `last change that affects ${suspect!.route ?? suspect!.service}`);
+    return changeList(listed, (index) => this.showChange(index, back), note);
+  }
+}
+
+/** A period with some context: at least five minutes around its middle. */
+function widened({ from, to }: Period): Period {
+  const margin = Math.max(0, Math.ceil((300_000 - (to - from)) / 120_000) * 60_000);
+  return { from: from - margin, to: to + margin };
+}

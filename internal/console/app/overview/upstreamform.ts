@@ -1,0 +1,53 @@
+import { apply } from "../forms/change.ts";
+import { fill, h } from "../shared/dom.ts";
+import type { Created } from "./firstrequest.ts";
+import { labelled } from "./input.ts";
+
+/** A form that creates a service and a route for an upstream URL. It replaces nothing. */
+export function upstreamForm(namespace: string, done: (created: Created) => void): HTMLElement {
+  const url = h("input", { name: "url", required: true, inputmode: "url", placeholder: "http://localhost:9000" }),
+    prefix = h("input", { name: "prefix", required: true, value: "/" }),
+    name = h("input", { name: "name", required: true, value: "api" });
+  const submit = h("button", { class: "primary" }, "Create service and route"),
+    error = h("p", { class: "bad problem", role: "alert" });
+  const create = async () => {
+    const base = prefix.value
+        .trim()
+        .replace(/\/?\*?$/, "")
+        .replace(/^(?=[^/])/, "/"),
+      key = { namespace, name: name.value.trim() };
+    const route = {
+      paths: [...(base ? [base] : []), `${base}/*`],
+      methods: ["*"],
+      service: key.name,
+      stripPath: base !== "",
+    };
+    const { results, warnings } = await apply([
+      { kind: "service", put: { ...key, urls: [url.value.trim()] }, ifVersion: 0 },
+      { kind: "route", put: { ...key, ...route }, ifVersion: 0 },
+    ]);
+    done({ results, warnings });
+  };
+  const send = (e: Event) => {
+    e.preventDefault();
+    submit.disabled = true;
+    create()
+      .catch((failure: Error) => fill(error, failure.message))
+      .finally(() => (submit.disabled = false));
+  };
+  return h(
+    "form",
+    { class: "card tile from-url", on: { submit: send } },
+    h("h2", {}, "Proxy an upstream"),
+    h(
+      "p",
+      { class: "muted" },
+      `Creates a service and a route in the namespace ${namespace}. The route is public until you add a policy.`,
+    ),
+    labelled("Upstream URL", url, "The address of your API, as the gateway reaches it."),
+    labelled("Path prefix", prefix, "It is removed before a request is proxied."),
+    labelled("Name", name, "For the service and the route."),
+    error,
+    submit,
+  );
+}

@@ -1,0 +1,86 @@
+import { h } from "./dom.ts";
+import type { Period } from "./filter.ts";
+import { refill } from "./focus.ts";
+import { clock, count } from "./format.ts";
+
+/** An event on the time axis: a change, or a step of a canary. */
+export interface Marker {
+  index: number;
+  time: number;
+  text: string;
+  canary: boolean;
+}
+
+/** The least distance between two buttons, in pixels. Closer markers share one. */
+const spacing = 28;
+
+/** Groups markers, which are sorted newest first, so that their buttons do not overlap. */
+function groups(markers: Marker[], distance: number): Marker[][] {
+  const all: Marker[][] = [];
+  for (const marker of markers) {
+    const last = all.at(-1);
+    if (last && last[0]!.time - marker.time < distance) last.push(marker);
+    else all.push([marker]);
+  }
+  return all;
+}
+
+/** MarkerLane is a row of buttons above a chart. It is one tab stop, and the arrow keys move within it. */
+export class MarkerLane {
+  readonly element = h("div", { class: "markers", role: "group", on: { keydown: (e) => this.press(e) } });
+  private readonly open: (markers: Marker[]) => void;
+  private readonly describe: (share: number, lines: HTMLElement[]) => void;
+
+  /** `describe` shows a tooltip at a share of the width, or hides it if there are no lines. */
+  constructor(label: string, open: MarkerLane["open"], describe: MarkerLane["describe"]) {
+    this.element.setAttribute("aria-label", label);
+    this.open = open;
+    this.describe = describe;
+  }
+
+  draw(markers: Marker[], { from, to }: Period) {
+    const distance = ((to - from) * spacing) / Math.max(1, this.element.clientWidth);
+    const buttons = groups(markers, distance).map((group, i) =>
+      this.button(group, (group[0]!.time - from) / (to - from), i === 0),
+    );
+    refill(this.element, ...buttons.reverse());
+  }
+
+  private button(group: Marker[], share: number, newest: boolean): HTMLElement {
+    const first = group[0]!,
+      line = (m: Marker) => `${clock(new Date(m.time))} ${m.text}`;
+    const show = () =>
+      this.describe(share, [
+        ...group.slice(0, 4).map((m) => h("p", {}, line(m))),
+        h(
+          "p",
+          { class: "muted" },
+          group.length > 4 ? `and ${count(group.length - 4, "more", "more")}` : "Select for details",
+        ),
+      ]);
+    const hide = () => this.describe(share, []);
+    const button = h(
+      "button",
+      {
+        type: "button",
+        class: group.some((m) => m.canary) ? "marker canary" : "marker",
+        tabindex: newest ? 0 : -1,
+        "data-key": first.index,
+        "aria-label":
+          group.length > 1 ? `${group.length} changes, the last at ${line(first)}` : `Change at ${line(first)}`,
+        on: { click: () => this.open(group), pointerenter: show, focus: show, pointerleave: hide, blur: hide },
+      },
+      h("span", {}, group.length > 99 ? "99+" : group.length > 1 && group.length),
+    );
+    button.style.left = `${share * 100}%`;
+    return button;
+  }
+
+  private press(e: KeyboardEvent) {
+    const at = e.target as Element;
+    const next = { ArrowLeft: at.previousElementSibling, ArrowRight: at.nextElementSibling }[e.key];
+    if (!(next instanceof HTMLElement)) return;
+    e.preventDefault();
+    next.focus();
+  }
+}

@@ -1,0 +1,59 @@
+import { data } from "./api.ts";
+import { scope } from "./scope.ts";
+import type { Seen } from "./stream.ts";
+
+/** The requests of a period, or the attempts of a service: see `GET /dgate/stats`. */
+export interface Counts {
+  requests: number;
+  status: Record<"1xx" | "2xx" | "3xx" | "4xx" | "5xx", number>;
+  /** The 429 responses among 4xx. */
+  throttled: number;
+  p50?: number;
+  p95?: number;
+  p99?: number;
+}
+
+/** Every response names the nodes that it lacks. */
+export interface Merged {
+  missing: string[];
+}
+
+export interface TimeSeries extends Merged {
+  from: string;
+  to: string;
+  /** In nanoseconds. */
+  step: number;
+  points: (Counts & { time: string })[];
+  total: Counts;
+}
+
+export interface Ranking extends Merged {
+  rows: (Counts & { namespace: string; name: string })[];
+}
+
+export interface Failures extends Merged {
+  /** Newest first. */
+  events: Seen[];
+  more: number;
+}
+
+/** Query parameters. Empty ones are left out. */
+export type Query = Record<string, string | undefined>;
+
+/** Requests statistics below `/dgate/stats`, by default those of the chosen namespace. */
+export function stats<T>(path: string, query: Query, signal: AbortSignal): Promise<T> {
+  const parameters = new URLSearchParams();
+  for (const [name, value] of Object.entries({ ...query, namespace: query.namespace || scope() }))
+    if (value) parameters.set(name, value);
+  return data<T>(`stats${path && "/" + path}?${parameters}`, { signal });
+}
+
+/** Responses with a status of 400 or more. */
+export function errors(counts: Counts): number {
+  return counts.status["4xx"] + counts.status["5xx"];
+}
+
+/** The name of a resource, with its namespace unless that is implied. */
+export function qualified(namespace: string | undefined, name: string): string {
+  return !namespace || namespace === (scope() || "default") ? name : `${namespace}/${name}`;
+}

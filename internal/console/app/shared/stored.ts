@@ -1,0 +1,67 @@
+import { ended } from "./filter.ts";
+import { amount } from "./format.ts";
+import { type Failures, type Query, stats } from "./metrics.ts";
+import type { Seen } from "./stream.ts";
+
+/** Identifies a request, which can be both stored and streamed. Its time has nanoseconds. */
+function keyOf(seen: Seen): string {
+  return `${seen.node} ${seen.time} ${seen.took}`;
+}
+
+/** StoredFailures has the failed requests that the nodes have stored for a query. */
+export class StoredFailures {
+  /** What the list lacks, or empty. */
+  note = "";
+  private events = new Map<string, Seen>();
+  private query: Query = {};
+  private loading = new AbortController();
+  private readonly loaded: () => void;
+
+  constructor(loaded: () => void) {
+    this.loaded = loaded;
+  }
+
+  /** Loads the failures of a query, unless it is the current one. */
+  select(query: Query) {
+    if (JSON.stringify(query) === JSON.stringify(this.query)) return;
+    this.query = query;
+    void this.reload();
+  }
+
+  async reload() {
+    this.loading.abort();
+    const { signal } = (this.loading = new AbortController());
+    try {
+      const { events, more, missing } = await stats<Failures>("failures", { ...this.query, limit: "1000" }, signal);
+      this.events = new Map(events.map((seen) => [keyOf(seen), seen]));
+      this.note = [
+        "From before the console was opened, only failed requests are listed.",
+        more > 0 && `Narrow the filter to see ${amount(more)} older ones.`,
+        missing.length > 0 && `Missing: those of ${missing.join(", ")}.`,
+      ]
+        .filter(Boolean)
+        .join(" ");
+    } catch (e) {
+      this.note = `Earlier failed requests cannot be loaded. ${(e as Error).message}`;
+    }
+    if (!signal.aborted) this.loaded();
+  }
+
+  has(seen: Seen): boolean {
+    return this.events.has(keyOf(seen));
+  }
+
+  /** Adds the stored requests to streamed ones, oldest first. Of duplicates it keeps the streamed one, which has steps. */
+  merge(streamed: Seen[]): Seen[] {
+    const all = new Map(this.events);
+    for (const seen of streamed) all.set(keyOf(seen), seen);
+    return [...all.values()]
+      .map((seen) => ({ seen, end: ended(seen) }))
+      .sort((a, b) => a.end - b.end)
+      .map(({ seen }) => seen);
+  }
+
+  close() {
+    this.loading.abort();
+  }
+}
