@@ -12,7 +12,7 @@
 {{- end }}
 {{- end }}
 {{- with $left }}
-{{- fail (printf "replicas: new pods need empty volumes. Delete those of the pods that left the cluster: kubectl --namespace %s delete pvc %s" $.Release.Namespace (join " " .)) }}
+{{- fail (printf "replicas: new pods need empty volumes, but earlier pods have left theirs. If caddy dgate status in %s-0 still lists those pods as members, use helm rollback to the revision that had them. Otherwise run: kubectl --namespace %s delete pvc %s" $name $.Release.Namespace (join " " .)) }}
 {{- end }}
 {{- end }}
 
