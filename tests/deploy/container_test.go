@@ -104,7 +104,7 @@ func enterContainer() {
 		err = c.enter()
 	}
 	fmt.Fprintln(os.Stderr, "container:", err)
-	os.Exit(125)
+	os.Exit(125) //nolint:forbidigo // this is the main function of a command
 }
 
 func (c container) enter() error {
