@@ -191,6 +191,7 @@ export class Editor {
         h("p", {}, e.message),
         h("p", {}, "Your changes are not saved yet, and stay in the form."),
       );
+      this.preview.say("The change cannot be checked now.");
       this.checkAfter(retryPause);
     } else if (e instanceof ApiError && e.status === 412 && this.exists) {
       const again = button("Reload and keep my changes", () => void this.reload(this.start!, true));
