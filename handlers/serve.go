@@ -140,7 +140,7 @@ func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, e
 	if route.rollout != nil {
 		route.rollout.End(status, out.Truncated(), state)
 	}
-	failed := status >= http.StatusBadRequest || state.Fault != nil
+	failed := (status >= http.StatusBadRequest || state.Fault != nil) && gw.Traffic != nil
 	if !failed && !state.State.Watched {
 		return
 	}

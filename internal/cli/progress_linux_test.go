@@ -13,19 +13,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 )
 
-// onTerminal runs a command whose standard error is a terminal.
-func (sh *shell) onTerminal(t *testing.T, args ...string) (stdout, screen string) {
+// openTerminal returns a pseudo-terminal, and a function that closes it and returns what it has shown.
+func openTerminal(t *testing.T) (terminal *os.File, screen func() string) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skip(err)
 	}
-	defer master.Close()
+	t.Cleanup(func() { master.Close() })
 	number, err := unix.IoctlGetUint32(int(master.Fd()), unix.TIOCGPTN)
 	if err != nil || unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0) != nil {
 		t.Skip("no pseudo-terminal")
 	}
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skip(err)
 	}
@@ -34,10 +34,19 @@ func (sh *shell) onTerminal(t *testing.T, args ...string) (stdout, screen string
 		all, _ := io.ReadAll(master) // it ends with EIO
 		shown <- all
 	}()
+	return terminal, func() string {
+		terminal.Close()
+		return string(<-shown)
+	}
+}
+
+// onTerminal runs a command whose standard error is a terminal.
+func (sh *shell) onTerminal(t *testing.T, args ...string) (stdout, screen string) {
+	t.Helper()
+	terminal, shown := openTerminal(t)
 	var out strings.Builder
 	cli.Program{Getenv: func(string) string { return "" }}.Run(t.Context(), append(args, "--admin", sh.url), strings.NewReader(""), &out, terminal)
-	terminal.Close()
-	return out.String(), string(<-shown)
+	return out.String(), shown()
 }
 
 func TestProgress(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,5 +47,17 @@ func TestTailOfNothing(t *testing.T) {
 		if diff := cmp.Diff(result{1, "", want}, sh.run(t, line)); diff != "" {
 			t.Errorf("%s: %s", line, diff)
 		}
+	}
+}
+
+// A server of an older release ignores the parameter, which must not look as if nothing had failed.
+func TestTailSinceNeedsSupport(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-DGate-Index", "1")
+		_ = json.NewEncoder(w).Encode(tail.Batch{})
+	}))
+	defer srv.Close()
+	if got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail --since 1h"); !strings.Contains(got.Stderr, "does not support --since") {
+		t.Errorf("%+v", got)
 	}
 }

@@ -155,3 +155,30 @@ func TestFilter(t *testing.T) {
 		}
 	}
 }
+
+// Of the events around the reading of earlier ones, none is lost and none is shown twice.
+func TestWatchAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := newNodes("a", "b")
+		all["down"] = nil
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		var seen []string
+		err := all["a"].WatchAfter(ctx, Filter{}, func(unreached []string) Batch {
+			both := Event{Node: "b", Time: time.Now(), Took: 1, Path: "both"}
+			all["b"].Add(both)
+			all["b"].Add(Event{Time: time.Now(), Took: 2, Path: "live"})
+			return Batch{Events: []Event{both}, Missing: unreached}
+		}, func(b Batch) error {
+			seen = append(seen, b.Missing...)
+			for _, e := range b.Events {
+				seen = append(seen, e.Path)
+			}
+			return nil
+		})
+		if want := []string{"down", "both", "live"}; err != nil || !slices.Equal(seen, want) {
+			t.Errorf("seen %v, want %v: %v", seen, want, err)
+		}
+		all["b"].Close()
+	})
+}

@@ -171,6 +171,11 @@ func (k *keeper) read() error {
 	return k.recorder.decode(f, info.Size())
 }
 
+// savePause is the time until a file of a size is saved again: 64 KiB a second on average, but at least every 5 minutes.
+func savePause(size int64) time.Duration {
+	return min(time.Duration(size>>16)*time.Second, 5*time.Minute)
+}
+
 func (k *keeper) saveIfDue() {
 	if !time.Now().Before(k.due) {
 		k.save()
@@ -184,7 +189,7 @@ func (k *keeper) save() {
 		return
 	}
 	size, err := k.write()
-	pause := min(time.Duration(size/writeRate)*time.Second, maxSavePause)
+	pause := savePause(size)
 	switch {
 	case err == nil:
 		k.saved = version

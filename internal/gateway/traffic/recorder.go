@@ -30,7 +30,7 @@ type Recorder struct {
 	totals  *history // of namespaces, apart so that many routes do not cost them resolution
 	details *history // of routes and services
 	sampled int64    // when
-	doubted int      // for how many more ticks nothing expires, because the clock has jumped
+	holding int      // for how many more ticks nothing expires, because the clock has jumped
 	version uint64   // increases with each change of the histories
 }
 
@@ -39,7 +39,6 @@ type changed struct {
 	key    Key
 	meter  *Meter
 	source Source
-	id     uint32
 }
 
 // NewRecorder returns an empty recorder.
@@ -58,12 +57,8 @@ func (r *Recorder) Changed(key Key, m *Meter, source Source) {
 	r.queue = append(r.queue, changed{key: key, meter: m, source: source})
 }
 
-// Failed keeps a failed request. The recorder may be nil.
-func (r *Recorder) Failed(e *tail.Event) {
-	if r != nil {
-		r.failures.add(e)
-	}
-}
+// Failed keeps a failed request.
+func (r *Recorder) Failed(e *tail.Event) { r.failures.add(e) }
 
 // sample moves what the sources have counted into the histories. The caller holds mu.
 func (r *Recorder) sample(now int64) {
@@ -72,7 +67,7 @@ func (r *Recorder) sample(now int64) {
 		at = now
 	}
 	if r.sampled != 0 && max(elapsed, -elapsed) > hour {
-		r.doubted = hour / tick
+		r.holding = hour / tick
 	}
 	r.sampled = now
 
@@ -92,8 +87,7 @@ func (r *Recorder) sample(now int64) {
 func (r *Recorder) recordDetails(queue []changed, at int64) map[string]*Counts {
 	order := make([]uint64, len(queue)) // ID and index
 	for i := range queue {
-		queue[i].id = r.details.id(queue[i].key, at)
-		order[i] = uint64(queue[i].id)<<32 | uint64(i)
+		order[i] = uint64(r.details.id(queue[i].key, at))<<32 | uint64(i)
 	}
 	slices.Sort(order)
 	namespaces, c := map[string]*Counts{}, new(Counts)
@@ -103,7 +97,7 @@ func (r *Recorder) recordDetails(queue []changed, at int64) map[string]*Counts {
 		*c = Counts{}
 		q.source.Totals(c)
 		q.meter.take(c)
-		r.details.out.write(q.id, c)
+		r.details.out.write(uint32(position>>32), c)
 		if q.key.Kind == Route {
 			total := namespaces[q.key.Namespace]
 			if total == nil {
@@ -138,19 +132,13 @@ func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
 func (r *Recorder) Tick(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.sample(now.Unix()); r.doubted > 0 {
-		r.doubted--
+	if r.sample(now.Unix()); r.holding > 0 {
+		r.holding--
 		return
 	}
 	r.totals.expire(now.Unix())
 	r.details.expire(now.Unix())
 }
-
-// A file is saved as often as writeRate allows, but at least every maxSavePause.
-const (
-	writeRate    = 64 << 10 // bytes a second
-	maxSavePause = 5 * time.Minute
-)
 
 // Start loads a file, unless path is empty. The function that it returns takes samples and saves them until its context
 // ends, and then once more.

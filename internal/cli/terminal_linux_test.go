@@ -1,0 +1,31 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli"
+)
+
+func TestTablesOnTerminal(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.run(t, "service create s urls=http://a.test requestTimeout=2m connectTimeout=1500ms")
+	sh.run(t, `route create r paths=/r methods=GET service=s use:=[{"cache":{"ttl":"1h"}}]`)
+	for _, tt := range []struct{ line, terminal, pipe string }{
+		{"service list", " 2m", `"requestTimeout": 120000000000`},
+		{"service list -o table", " 1.5s", " 2m0s"},
+		{"service list -o json", `"requestTimeout"`, `"requestTimeout"`},
+		{"service get s", `"requestTimeout"`, `"requestTimeout"`},
+		{"route list", " cache", `"ttl": "1h"`},
+		{"status", "NAME  ", `"members"`},
+	} {
+		terminal, screen := openTerminal(t)
+		cli.Program{Getenv: func(string) string { return "" }}.Run(t.Context(), append(strings.Fields(tt.line), "--admin", sh.url), strings.NewReader(""), terminal, terminal)
+		if got := screen(); !strings.Contains(got, tt.terminal) || strings.Contains(got, "2m0s") {
+			t.Errorf("%s on a terminal: want %q:\n%s", tt.line, tt.terminal, got)
+		}
+		if got := sh.run(t, tt.line).Stdout; !strings.Contains(got, tt.pipe) {
+			t.Errorf("%s in a pipe: want %q:\n%s", tt.line, tt.pipe, got)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package traffic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+)
+
+// member is a node of a cluster in memory. The node "old" rejects queries, and "hung" never responds.
+type member struct {
+	Node
+	*Reporter
+	id        string
+	all       map[string]*member
+	unhealthy []Upstream
+}
+
+func newCluster(ids ...string) map[string]*member {
+	all := map[string]*member{}
+	for _, id := range ids {
+		m := &member{id: id, all: all}
+		m.Reporter, all[id] = &Reporter{NewRecorder(), m, m}, m
+	}
+	return all
+}
+
+func (m *member) Self() string { return m.id }
+
+func (m *member) Others() []string {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(m.all)), func(id string) bool { return id == m.id })
+}
+
+func (*member) NameOf(id string) string { return strings.ToUpper(id) }
+
+func (m *member) Ask(ctx context.Context, id string, request []byte) ([]byte, error) {
+	switch id {
+	case "old":
+		return nil, errors.ErrUnsupported
+	case "hung":
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return m.all[id].Respond(request)
+}
+
+func (m *member) UnhealthyUpstreams(func(string) bool) iter.Seq[Upstream] {
+	return slices.Values(m.unhealthy)
+}
+
+func TestSeriesOfNodesWithDifferentSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, start := newCluster("a", "b", "old", "hung"), time.Now()
+		nodes["b"].Recorder.details.budget = 2000
+		a, b := route("r"), route("r")
+		for range 180 {
+			a.count(nodes["a"].Recorder, 200, 0, 1)
+			b.count(nodes["b"].Recorder, 500, 0, 1)
+			<-time.After(tick * time.Second)
+			nodes["a"].Recorder.Tick(time.Now())
+			nodes["b"].Recorder.Tick(time.Now())
+		}
+		began := time.Now()
+		got := nodes["a"].Series(t.Context(), Query{Route: "r", From: start.Add(90 * time.Second), To: began})
+		perStep := uint64(got.Step / (tick * time.Second))
+		if perStep == 1 || !slices.Equal(got.Missing, []string{"HUNG", "OLD"}) || time.Since(began) > askTimeout {
+			t.Errorf("step %s, missing %v, after %s", got.Step, got.Missing, time.Since(began))
+		}
+		for _, p := range got.Points[:len(got.Points)-1] {
+			if p.Status.Successful != perStep || p.Status.ServerError != perStep {
+				t.Errorf("want %d of each node: %+v", perStep, p)
+			}
+		}
+	})
+}
+
+// A route that fails on one node has all its requests, although it is last on another.
+func TestRankingIsExact(t *testing.T) {
+	nodes := newCluster("a", "b")
+	route("r").count(nodes["a"].Recorder, 500, 0, 5)
+	route("r").count(nodes["b"].Recorder, 200, 0, 1)
+	for i := range MaxRows {
+		route(fmt.Sprint(i)).count(nodes["b"].Recorder, 404, 0, 1)
+	}
+	got := nodes["a"].Ranking(t.Context(), Query{Kind: Route, To: time.Now().Add(time.Hour), Limit: 2}).Rows
+	if len(got) != 2 || got[0].Name != "r" || got[0].Requests != 6 || got[1].Name != "0" {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestFailuresOfNodes(t *testing.T) {
+	nodes := newCluster("a", "b")
+	for i, id := range []string{"a", "b", "b", "a", "b", "a"} {
+		nodes[id].Recorder.Failed(&tail.Event{Time: unix(epoch), Took: time.Duration(i) * time.Second, Status: 500 + i})
+	}
+	got := nodes["a"].Failures(t.Context(), Query{From: unix(epoch + 1), To: unix(epoch + 5), Limit: 2})
+	if e := got.Events; len(e) != 2 || e[0].Status != 504 || e[0].Node != "b" || e[1].Status != 503 || e[1].Node != "a" || got.More != 2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestUpstreamsOfNodes(t *testing.T) {
+	nodes := newCluster("a", "b")
+	nodes["a"].unhealthy = []Upstream{{Address: "x", Since: unix(2), Healthy: 1, Total: 2}}
+	nodes["b"].unhealthy = []Upstream{{Address: "y", Total: 2}, {Address: "x", Since: unix(1), Total: 2}}
+	want := []Upstream{{Address: "x", Since: unix(1), Total: 2, Nodes: []string{"A", "B"}}, {Address: "y", Total: 2, Nodes: []string{"B"}}}
+	if diff := cmp.Diff(want, nodes["a"].Upstreams(t.Context(), Query{}).Upstreams); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -1,0 +1,90 @@
+package traffic
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+)
+
+func all(*tail.Event) bool { return true }
+
+func TestFloodsKeepOtherFailures(t *testing.T) {
+	for name, flood := range map[string]func(i int) tail.Event{
+		"404s":                    func(i int) tail.Event { return tail.Event{Status: 404, Path: fmt.Sprint(i)} },
+		"429s of one consumer":    func(int) tail.Event { return tail.Event{Status: 429, Route: "r", Consumer: "globex"} },
+		"502s of one route":       func(int) tail.Event { return tail.Event{Status: 502, Route: "down"} },
+		"429s of different users": func(i int) tail.Event { return tail.Event{Status: 429, Route: "r", User: fmt.Sprint(i)} },
+	} {
+		var log failureLog
+		for i := range 300 {
+			log.add(&tail.Event{Status: 500, Route: "rare", Module: "kept"})
+			if i < 20 && !strings.Contains(name, "different") {
+				log.add(&tail.Event{Status: 429, Route: "r", Consumer: "ada", Module: "kept"})
+			}
+		}
+		want := len(log.list(all))
+		for i := range 5000 {
+			e := flood(i)
+			e.Time = unix(epoch + int64(i))
+			log.add(&e)
+		}
+		events, kept := log.list(all), log.list(func(e *tail.Event) bool { return e.Module == "kept" })
+		if len(events) != MaxFailures || len(kept) != want || events[len(events)-1].Time != unix(epoch+4999) {
+			t.Errorf("%s: %d failures, with %d of the %d earlier ones", name, len(events), len(kept), want)
+		}
+	}
+}
+
+// The log stays full, always has the newest failure, and has the newest ones of each group without gaps.
+func TestFailureLogInvariants(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 0))
+	var log failureLog
+	counts := map[string]int{}
+	for i := range 20_000 {
+		e := tail.Event{Time: unix(int64(i)), Status: []int{404, 500, 200}[random.IntN(1+i/3000%3)], Route: fmt.Sprint(random.IntN(1 << (i / 1000 % 12)))}
+		key := fmt.Sprint(e.Status, " ", e.Route)
+		counts[key]++
+		e.Path = fmt.Sprint(counts[key])
+		if log.add(&e); i%499 != 0 {
+			continue
+		}
+		events, seen := log.list(all), map[string]int{}
+		if len(events) != min(i+1, MaxFailures) || events[len(events)-1].Time != e.Time {
+			t.Fatalf("after %d: %d failures", i, len(events))
+		}
+		for j := len(events) - 1; j >= 0; j-- {
+			key := fmt.Sprint(events[j].Status, " ", events[j].Route)
+			if want := fmt.Sprint(counts[key] - seen[key]); events[j].Path != want {
+				t.Fatalf("after %d: number %s of %s, want %s", i, events[j].Path, key, want)
+			}
+			seen[key]++
+		}
+		if len(log.groups) != len(seen) {
+			t.Fatalf("after %d: %d groups, want %d", i, len(log.groups), len(seen))
+		}
+	}
+}
+
+func TestRedact(t *testing.T) {
+	header := http.Header{"Authorization": {"Bearer s3cret-token"}}
+	for reason, want := range map[string]string{
+		`Get "https://ada:s3cret@a.test/p?key=s3cret": EOF`:    `Get "https://a.test/p": EOF`,
+		`https://a.test/p?key=s3cret responded with 500`:       `https://a.test/p?… responded with 500`,
+		`malformed HTTP response "s3cret \" s3cret" from a`:    `malformed HTTP response "…" from a`,
+		`unterminated "s3cret`:                                 `unterminated "…"`,
+		`the client's upload has stalled, the route's too`:     `the client's upload has stalled, the route's too`,
+		`invalid character 's3cret' after the client's object`: `invalid character '…' after the client's object`,
+		`no such key: s3cret value`:                            `no such key: …`,
+		`bad token s3cret-token`:                               `bad token …`,
+		`the limit of 1 requests`:                              `the limit of 1 requests`,
+		`long ` + strings.Repeat("s3cret", 1000):               `long …`,
+	} {
+		if got := Redact(reason, "page=1&key=s3cret+value&%zz", header); got != want {
+			t.Errorf("%.80s: got %s, want %s", reason, got, want)
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package traffic
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+)
+
+func sampleFile(tb testing.TB) []byte {
+	tb.Helper()
+	r := NewRecorder()
+	route("r").count(r, 500, 3, 7)
+	r.Failed(&tail.Event{Status: 500, Path: "/p"})
+	r.Tick(unix(epoch))
+	var file bytes.Buffer
+	if err := r.encode(&file); err != nil {
+		tb.Fatal(err)
+	}
+	return file.Bytes()
+}
+
+func TestDamagedFilesAreRejected(t *testing.T) {
+	file := sampleFile(t)
+	load := func(data []byte) (requests uint64, failures int, err error) {
+		r := NewRecorder()
+		err = r.decode(bytes.NewReader(data), int64(len(data)))
+		return r.timeline(last(minute, epoch), unix(epoch)).requests(), len(r.failures.list(all)), err
+	}
+	if requests, failures, err := load(file); requests != 7 || failures != 1 || err != nil {
+		t.Fatal(requests, failures, err)
+	}
+	for i := range file {
+		flipped := slices.Clone(file)
+		flipped[i] ^= 1 << (i % 8)
+		for _, data := range [][]byte{file[:i], flipped} {
+			if requests, failures, err := load(data); requests != 0 || failures != 0 || err == nil {
+				t.Fatal(i, requests, failures, err)
+			}
+		}
+	}
+}
+
+// FuzzFile checks that a file with a valid checksum is rejected, or can be used.
+func FuzzFile(f *testing.F) {
+	file := sampleFile(f)
+	f.Add(file[:len(file)-crc32.Size])
+	f.Fuzz(func(_ *testing.T, data []byte) {
+		data = binary.BigEndian.AppendUint32(slices.Clone(data), crc32.ChecksumIEEE(data))
+		r := NewRecorder()
+		if r.decode(bytes.NewReader(data), int64(len(data))) != nil {
+			return
+		}
+		route("r").count(r, 200, 0, 1)
+		for _, now := range []int64{epoch, epoch + hour, epoch + 2*hour} {
+			r.Tick(unix(now))
+			r.timeline(last(day, now), unix(now))
+			r.ranking(&Query{Kind: Route, To: unix(now)}, unix(now))
+		}
+	})
+}
+
+type fullDisk struct{}
+
+func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
+
+func TestWriteErrorIsReported(t *testing.T) {
+	if err := NewRecorder().encode(fullDisk{}); err == nil {
+		t.Error("no error")
+	}
+}
+
+// A recorder replaces a damaged file, saves while it runs, outlasts a failing disk, and saves when it stops.
+func TestSaving(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "statistics")
+		core, logs := observer.New(zap.WarnLevel)
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		wantSaved := func(requests uint64, warnings int) {
+			t.Helper()
+			synctest.Wait()
+			loaded := NewRecorder()
+			loaded.Start(path, zap.NewNop)
+			if got := loaded.timeline(last(day, time.Now().Unix()), time.Now()).requests(); got != requests || logs.Len() != warnings {
+				t.Fatalf("%d requests, want %d; want %d warnings: %v", got, requests, warnings, logs.All())
+			}
+		}
+		check(os.WriteFile(path, []byte(magic+"truncated"), 0o600))
+		r, c := NewRecorder(), route("r")
+		ctx, stop := context.WithCancel(t.Context())
+		go r.Start(path, func() *zap.Logger { return zap.New(core) })(ctx)
+		c.count(r, 200, 0, 1)
+		<-time.After(tick * time.Second)
+		wantSaved(1, 1)
+
+		check(os.MkdirAll(filepath.Join(path+".new", "obstacle"), 0o700))
+		c.count(r, 200, 0, 1)
+		<-time.After(5 * time.Minute)
+		wantSaved(1, 2)
+		check(os.RemoveAll(path + ".new"))
+		<-time.After(time.Minute)
+		wantSaved(2, 2)
+
+		c.count(r, 200, 0, 1)
+		stop()
+		wantSaved(3, 2)
+	})
+}

@@ -1,0 +1,180 @@
+package traffic
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// epoch is a time at which all frames begin.
+const epoch = 20_000 * day
+
+// counter is a route or a service.
+type counter struct {
+	key    Key
+	meter  Meter
+	totals Counts
+}
+
+func (c *counter) Totals(into *Counts) { into.add(&c.totals) }
+
+func (c *counter) count(r *Recorder, status, bucket int, n uint64) {
+	c.totals.AddStatus(status, n)
+	c.totals.Histogram()[bucket] += n
+	r.Changed(c.key, &c.meter, c)
+}
+
+func route(name string) *counter { return &counter{key: Key{Route, "default", name}} }
+
+// last returns the query for the seconds before now.
+func last(seconds, now int64) *Query { return &Query{From: unix(now - seconds), To: unix(now + 1)} }
+
+func (t timeline) total() (c Counts) {
+	for i := range t.Points {
+		c.add(&t.Points[i])
+	}
+	return c
+}
+
+func (t timeline) requests() uint64 {
+	c := t.total()
+	return c.requests()
+}
+
+// Whatever the budget and the clock do, each point of a series is the exact sum of the requests in its interval.
+func TestPointsAreExact(t *testing.T) {
+	for seed := range uint64(12) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		r, now := NewRecorder(), int64(epoch+random.IntN(day))
+		r.details.budget = 4000 << (seed % 4)
+		routes := []*counter{route("a"), route("b"), route("c"), route("a")} // a canary can have a second a
+		type request struct {
+			at     int64
+			name   string
+			counts Counts
+		}
+		var requests []request
+		for begin := now; now < begin+20*hour; {
+			now += []int64{1, tick, tick, minute, 17 * minute, -3 * minute}[random.IntN(6)]
+			r.Tick(unix(now))
+			for range random.IntN(4) {
+				c, status, bucket, n := routes[random.IntN(len(routes))], 100+random.IntN(500), random.IntN(len(Bounds)+1), uint64(1)<<random.IntN(24)
+				c.count(r, status, bucket, n)
+				one := route(c.key.Name)
+				one.count(nil, status, bucket, n)
+				requests = append(requests, request{now, c.key.Name, one.totals})
+			}
+			r.Tick(unix(now))
+			if r.details.size > r.details.budget {
+				t.Fatalf("seed %d: %d bytes", seed, r.details.size)
+			}
+		}
+		for _, name := range []string{"", "a", "b"} {
+			for _, seconds := range []int64{minute, hour, 7 * hour, day} {
+				q := last(seconds, now)
+				q.Route = name
+				got := r.timeline(q, unix(now))
+				want := make([]Counts, len(got.Points))
+				for _, req := range requests {
+					if i := (req.at - got.Start) / got.Step; req.at >= got.Start && int(i) < len(want) && (name == "" || name == req.name) {
+						want[i].add(&req.counts)
+					}
+				}
+				if fmt.Sprint(got.Points) != fmt.Sprint(want) || got.Start > now-seconds || got.Start+got.Step*int64(len(want)) <= now {
+					t.Fatalf("seed %d, route %q, last %d s: from %d by %d:\n%v, want\n%v", seed, name, seconds, got.Start, got.Step, got.Points, want)
+				}
+			}
+		}
+	}
+}
+
+func TestStepsAndExpiry(t *testing.T) {
+	r, gone, busy, now := NewRecorder(), route("gone"), route("busy"), int64(epoch)
+	gone.count(r, 500, 0, 1)
+	for ; now < epoch+day+hour; now += minute {
+		busy.count(r, 200, 0, 1)
+		r.Tick(unix(now))
+	}
+	for seconds, want := range map[int64]int64{15 * minute: tick, hour: tick, 6 * hour: minute, day: 5 * minute} {
+		q := last(seconds, now)
+		q.Route = "busy"
+		if got := r.timeline(q, unix(now)); got.Step != want || got.requests() != uint64(seconds/minute) {
+			t.Errorf("last %d s: step %d with %d requests, want step %d", seconds, got.Step, got.requests(), want)
+		}
+	}
+	if _, ok := r.details.ids[gone.key]; ok || r.details.frames[0].end() < now-day-minute {
+		t.Error("expired data is still there")
+	}
+	route("new").count(r, 200, 0, 1) // it gets the free ID
+	if rows := r.ranking(&Query{Kind: Route, To: unix(now + 1)}, unix(now)).Rows; len(rows) != 2 || rows[1].Key.Name != "new" || rows[1].Counts.requests() != 1 {
+		t.Errorf("%v", rows)
+	}
+}
+
+func TestWrongClockKeepsData(t *testing.T) {
+	for _, wrong := range []int64{epoch + 400*day, 1000, -1000} {
+		r, c := NewRecorder(), route("r")
+		for _, now := range []int64{epoch, wrong, wrong + tick, epoch + minute} {
+			c.count(r, 200, 0, 1)
+			r.Tick(unix(now))
+		}
+		if got := r.timeline(last(hour, epoch+minute), unix(epoch+minute)).requests(); got != 2 {
+			t.Errorf("after the time %d: %d requests, want 2", wrong, got)
+		}
+		for i := range int64(hour/tick + 2) {
+			r.Tick(unix(epoch + minute + i*tick))
+		}
+		if frames := r.details.frames; frames[0].Start < epoch || frames[len(frames)-1].Start > epoch+minute {
+			t.Errorf("frames of the time %d have not expired", wrong)
+		}
+	}
+}
+
+func TestTooManyNames(t *testing.T) {
+	r := NewRecorder()
+	for i := range maxSeries + 5 {
+		route(fmt.Sprint(i)).count(r, 200, 0, 1)
+	}
+	top := r.ranking(&Query{Kind: Route, To: unix(epoch + 1)}, unix(epoch))
+	if first := top.Rows[0]; first.Key.Name != overflowName || first.Counts.requests() != 5 || len(top.Rows) != MaxRows || !top.Truncated {
+		t.Errorf("%d rows, first %v", len(top.Rows), first)
+	}
+}
+
+type atomicCounter struct {
+	meter Meter
+	n     atomic.Uint64
+}
+
+func (c *atomicCounter) Totals(into *Counts) { into.AddStatus(200, c.n.Load()) }
+
+func TestSamplingLosesNothing(t *testing.T) {
+	r, c := NewRecorder(), new(atomicCounter)
+	var wg sync.WaitGroup
+	for range 4 {
+		wg.Go(func() {
+			for i := range 2000 {
+				c.n.Add(1)
+				if r.Changed(Key{Kind: Route}, &c.meter, c); i%20 == 0 {
+					r.Tick(unix(epoch))
+				}
+			}
+		})
+	}
+	wg.Wait()
+	if got := r.timeline(last(hour, epoch), unix(epoch)).requests(); got != 8000 {
+		t.Errorf("%d requests, want 8000", got)
+	}
+}
+
+func TestQuantiles(t *testing.T) {
+	var c Counts
+	c.Histogram()[3], c.Histogram()[9], c.Histogram()[len(Bounds)] = 80, 18, 2
+	got := c.summary()
+	if got.P50 != 812500*time.Nanosecond || got.P95.Round(time.Millisecond) != 92*time.Millisecond || got.P99 != 10*time.Second {
+		t.Errorf("%+v", got)
+	}
+}
