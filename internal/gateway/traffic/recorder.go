@@ -15,8 +15,8 @@ import (
 // The budgets for frames, in bytes. With names, meters and failures, a recorder holds less than 32 MiB for 10,000 routes
 // and 10,000 services, which the garbage collector may double.
 const (
-	totalsBudget  = 4 << 20
-	detailsBudget = 16 << 20
+	totalsBudget  = 3 << 20
+	detailsBudget = 15 << 20
 )
 
 // Recorder keeps the statistics and the failed requests of one node. Its methods may be called from any goroutine.
