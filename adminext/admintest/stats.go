@@ -26,6 +26,6 @@ func (nobody) ExpiringCertificates(func(string) bool) iter.Seq[traffic.Certifica
 	return slices.Values([]traffic.Certificate{})
 }
 
-func (nobody) NearQuota(context.Context, func(string) bool) ([]traffic.Quota, bool, error) {
-	return nil, false, nil
+func (nobody) NearQuota(context.Context, func(string) bool) (traffic.Quotas, error) {
+	return traffic.Quotas{}, nil
 }

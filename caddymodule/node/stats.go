@@ -65,13 +65,12 @@ const (
 
 // quotaScan is the result for one namespace.
 type quotaScan struct {
-	near       []traffic.Quota
-	incomplete bool
-	expires    time.Time
+	near    traffic.Quotas
+	expires time.Time
 }
 
 // NearQuota implements [traffic.Node].
-func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (near []traffic.Quota, incomplete bool, err error) {
+func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all traffic.Quotas, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.scans, func(_ string, s quotaScan) bool { return !time.Now().Before(s.expires) })
@@ -83,13 +82,14 @@ func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (nea
 		scan, ok := a.scans[namespace]
 		if !ok {
 			if scan, err = a.scan(ctx, namespace, quotas[namespace]); err != nil {
-				return nil, false, err
+				return all, err
 			}
 			a.scans[namespace] = scan
 		}
-		near, incomplete = append(near, scan.near...), incomplete || scan.incomplete
+		all.Quotas, all.More = append(all.Quotas, scan.near.Quotas...), all.More+scan.near.More
+		all.Incomplete = all.Incomplete || scan.near.Incomplete
 	}
-	return near, incomplete, nil
+	return all, nil
 }
 
 func (a *alerts) scan(ctx context.Context, namespace string, quotas ratelimit.Quotas) (scan quotaScan, err error) {
@@ -97,7 +97,7 @@ func (a *alerts) scan(ctx context.Context, namespace string, quotas ratelimit.Qu
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
 		for record, err := range r.Page(ctx, "consumer", namespace, "", 0) {
 			if checks += len(quotas); err != nil || checks > maxQuotaChecks {
-				scan.incomplete = true
+				scan.near.Incomplete = true
 				return err
 			}
 			var stored struct{ Plan string }
@@ -105,11 +105,15 @@ func (a *alerts) scan(ctx context.Context, namespace string, quotas ratelimit.Qu
 				return err
 			}
 			for _, q := range quotas.Near(&resource.Consumer{Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan}) {
-				scan.near = append(scan.near, traffic.Quota{Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q})
+				scan.near.Quotas = append(scan.near.Quotas, traffic.Quota{Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q})
+			}
+			if len(scan.near.Quotas) > 10*traffic.MaxRows {
+				scan.near.Truncate(traffic.MaxRows)
 			}
 		}
 		return nil
 	})
+	scan.near.Truncate(traffic.MaxRows)
 	if checks > minReused {
 		scan.expires = time.Now().Add(min(time.Duration(checks)*reusePerCheck, maxReuse))
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net/url"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -29,5 +30,13 @@ func TestScriptReason(t *testing.T) {
 	}
 	if got := m.ScriptReason(&js.Error{Kind: js.CPU, Message: "exceeded the CPU limit"}); got != "exceeded the CPU limit" {
 		t.Error(got)
+	}
+}
+
+func TestLabelOfScriptedTarget(t *testing.T) {
+	s := &service{res: new(resource.Service)}
+	targets, err := s.scripted(&url.URL{Scheme: "https", User: url.User("s3cret"), Host: "a.test", Path: "/s3cret", RawQuery: "s3cret"}, new(pool))
+	if err != nil || targets[0].label() != "https://a.test:443" {
+		t.Error(targets, err)
 	}
 }

@@ -38,8 +38,11 @@ type Target struct {
 	auth        *serviceAuth // nil: it gets no credentials
 }
 
-// label is the URL without its query.
+// label is the URL without its query, or the origin of one that a script has chosen.
 func (t *Target) label() string {
+	if t.url == "" {
+		return t.Scheme + "://" + t.Dial
+	}
 	label, _, _ := strings.Cut(t.url, "?")
 	return label
 }

@@ -16,8 +16,8 @@ type Node interface {
 	UnhealthyUpstreams(selected func(namespace string) bool) iter.Seq[Upstream]
 	// ExpiringCertificates yields the certificates that have expired or expire soon.
 	ExpiringCertificates(selected func(namespace string) bool) iter.Seq[Certificate]
-	// NearQuota lists the quotas of consumers that are nearly used up. Their counts are those of all nodes.
-	NearQuota(ctx context.Context, selected func(namespace string) bool) (quotas []Quota, incomplete bool, err error)
+	// NearQuota lists the fullest quotas of each namespace. Their counts are those of all nodes.
+	NearQuota(ctx context.Context, selected func(namespace string) bool) (Quotas, error)
 }
 
 // Upstream is an unhealthy upstream or, without an address, a failure of discovery.
@@ -133,11 +133,18 @@ type Quotas struct {
 	Missing []string `json:"missing"`
 }
 
+// Truncate sorts the quotas, and keeps the fullest.
+func (q *Quotas) Truncate(limit int) {
+	share := func(q *Quota) float64 { return float64(q.Used) / float64(max(q.Limit, 1)) }
+	slices.SortStableFunc(q.Quotas, func(a, b Quota) int { return cmp.Compare(share(&b), share(&a)) })
+	first, more := truncate(q.Quotas, limit)
+	q.Quotas, q.More = slices.Clone(first), q.More+more
+}
+
 // Quotas returns the consumers that are near a quota.
 func (r *Reporter) Quotas(ctx context.Context, q Query) (Quotas, error) {
-	all, incomplete, err := r.Node.NearQuota(ctx, q.Sees)
-	share := func(q *Quota) float64 { return float64(q.Used) / float64(max(q.Limit, 1)) }
-	slices.SortStableFunc(all, func(a, b Quota) int { return cmp.Compare(share(&b), share(&a)) })
-	all, more := truncate(all, q.Limit)
-	return Quotas{all, more, incomplete, []string{}}, err
+	near, err := r.Node.NearQuota(ctx, q.Sees)
+	near.Truncate(q.Limit)
+	near.Missing = []string{}
+	return near, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
 // member is a node of a cluster in memory. The node "old" rejects queries, and "hung" never responds.
@@ -116,5 +117,17 @@ func TestUpstreamsOfNodes(t *testing.T) {
 	want := []Upstream{{Address: "x", Since: unix(1), Total: 2, Nodes: []string{"A", "B"}}, {Address: "y", Total: 2, Nodes: []string{"B"}}}
 	if diff := cmp.Diff(want, nodes["a"].Upstreams(t.Context(), Query{}).Upstreams); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestFullestQuotasComeFirst(t *testing.T) {
+	var q Quotas
+	for _, use := range [][2]int{{900, 1000}, {12, 10}, {8, 10}, {100, 100}} {
+		q.Quotas = append(q.Quotas, Quota{Quota: ratelimit.Quota{Used: int64(use[0]), Limit: use[1]}})
+	}
+	q.Truncate(3)
+	q.Truncate(2)
+	if len(q.Quotas) != 2 || q.Quotas[0].Used != 12 || q.Quotas[1].Used != 100 || q.More != 2 {
+		t.Errorf("%+v", q)
 	}
 }
