@@ -9,7 +9,7 @@ import (
 
 // Bounds are the upper bounds of the buckets that durations are counted in. Hooks take
 // microseconds, event streams hours.
-var Bounds = traffic.Bounds
+var Bounds = traffic.Bounds //nolint:gochecknoglobals // it never changes
 
 // Durations counts how long something took. It is a fifth of the size of a Prometheus histogram,
 // of which every route, service and hook would need its own. Its methods may be called from any

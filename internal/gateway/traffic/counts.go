@@ -12,7 +12,7 @@ import (
 )
 
 // Bounds are the upper bounds of the latency buckets. They are part of the file format and of the messages between nodes.
-var Bounds = [...]time.Duration{ //nolint:gochecknoglobals // it never changes
+var Bounds = [...]time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
 	10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,

@@ -14,14 +14,14 @@ const (
 )
 
 // widths are the widths of frames. Each is a multiple of the one before.
-var widths = [...]int64{tick, minute, 5 * minute, 15 * minute, hour, 3 * hour, 12 * hour} //nolint:gochecknoglobals // it never changes
+var widths = [...]int64{tick, minute, 5 * minute, 15 * minute, hour, 3 * hour, 12 * hour}
 
 // coarsening merges the frames that are older than an age into frames of a width.
 type coarsening struct{ width, age int64 }
 
 // coarsenings are the losses of resolution, the least harmful first. The first one always applies, the others as far
 // as the budget requires.
-var coarsenings = [...]coarsening{ //nolint:gochecknoglobals // it never changes
+var coarsenings = [...]coarsening{
 	{minute, hour},
 	{5 * minute, 6 * hour}, {minute, 15 * minute}, {5 * minute, hour}, {15 * minute, 6 * hour}, {minute, 0},
 	{hour, 6 * hour}, {15 * minute, hour}, {5 * minute, 15 * minute}, {hour, hour}, {3 * hour, 6 * hour},
