@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -196,10 +197,10 @@ func (w *Writer) abort(ctx context.Context, db *state.DB, c *Candidate, reason s
 		return false, err
 	}
 	outcome, err := w.Store.Propose(withEvent(ctx, db, c.Record, candidate.Aborted, reason), put)
-	if err == nil && resource.CodeOf(outcome.Err) != resource.PreconditionFailed {
-		err = outcome.Err
+	if err = cmp.Or(err, outcome.Err); resource.CodeOf(err) == resource.PreconditionFailed {
+		return false, nil // another node was first
 	}
-	return err == nil && outcome.Err == nil, err
+	return err == nil, err
 }
 
 // canaryUsing returns a resource of a running canary that needs a secret, or nil.

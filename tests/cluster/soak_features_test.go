@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"sync"
 	"time"
 
@@ -194,6 +195,9 @@ func (f *features) finish() {
 	f.c.converged()
 	wrong := 0
 	for _, n := range f.c.nodes {
+		if line := regexp.MustCompile(`cannot store the abort.*is at version.*`).FindString(n.Log()); line != "" {
+			t.Errorf("%s logs an error because another node has aborted a canary first: %s", n.name, line)
+		}
 		for key, valid := range f.keys {
 			if status, body, _ := n.request("/keyed", key); status != keyStatus(valid) {
 				wrong++
