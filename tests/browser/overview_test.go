@@ -222,4 +222,12 @@ func TestOverviewChart(t *testing.T) {
 	p.see(".inspector .warn", "web2")
 	p.see(".inspector .ranking", "broken")
 	p.see(".inspector .changes li:first-child", "last change that affects broken")
+
+	if err := harness.Put(c.Admin+"/dgate/candidate?canary=5%25", `{"operations": [
+		{"kind": "route", "put": {"name": "tried", "paths": ["/tried"], "methods": ["GET"], "modules": ["throws"]}}]}`); err != nil {
+		t.Fatal(err)
+	}
+	p.show("#/overview/15m")
+	p.await(`!!document.querySelector(".marker.canary")`)
+	p.see(".recent", "canary")
 }

@@ -15,6 +15,9 @@ import { ranking } from "./ranking.ts";
 const maxCauses = 10,
   maxChanges = 200;
 
+/** Counts are sampled, so a stalled node can count a request in a neighbouring step: this many milliseconds away. */
+const skew = 20_000;
+
 export interface InspectorOptions {
   log: ChangeLog;
   /** Is called with the period that the panel is about, or without one. */
@@ -44,26 +47,13 @@ export class Inspector {
   /** Shows the failed requests of a period. `subject` is a filter term, or empty. */
   showPeriod(period: Period, subject: string) {
     const body = h("div", { "aria-busy": "true" }, h("p", { class: "muted" }, "Loading …"));
-    const links = h(
-      "p",
-      { class: "links" },
-      h("a", { class: "button", href: href("live", subject, periodSegment(period)) }, "List the requests"),
-      h(
-        "a",
-        { class: "button", href: href("overview", periodSegment(widened(period)), subject) },
-        subject && period.to - period.from > 600_000 ? "Show its charts" : "Zoom in",
-      ),
-    );
-    if (subject)
-      links.append(
-        h("a", { class: "button", href: href(...subject.split(/[:/]/)) }, `Open the ${subject.split(":")[0]}`),
-      );
+    const links = h("p", { class: "links" });
     const title = periodText(period) + (subject && ` · ${subject.replace(":", " ")}`);
     const page = h("div", {}, this.header(title), links, body);
     this.show(page);
     this.options.select(period);
     const { signal } = this.loading;
-    this.failures(period, subject, signal, () => this.show(page))
+    this.failures(period, subject, links, signal, () => this.show(page))
       .catch((e: Error) => [h("p", { class: "bad", role: "alert" }, e.message)])
       .then((content) => {
         fill(body, ...content);
@@ -112,13 +102,21 @@ export class Inspector {
     );
   }
 
-  private async failures(period: Period, subject: string, signal: AbortSignal, back: () => void): Promise<Child[]> {
+  private async failures(
+    period: Period,
+    subject: string,
+    links: HTMLElement,
+    signal: AbortSignal,
+    back: () => void,
+  ): Promise<Child[]> {
     const query: Query = { ...new Filter(subject).query, ...periodQuery(period) },
       { namespace, route, service } = query;
-    const [{ events, missing }, { total }] = await Promise.all([
-      stats<Failures>("failures", { ...query, limit: "1000" }, signal),
-      stats<TimeSeries>("", query, signal),
-    ]);
+    const load = (of: Period) => stats<Failures>("failures", { ...query, ...periodQuery(of), limit: "1000" }, signal);
+    const [exact, { total }] = await Promise.all([load(period), stats<TimeSeries>("", query, signal)]);
+    const searched =
+      exact.events.length + exact.more < errors(total) ? { from: period.from - skew, to: period.to + skew } : period;
+    const { events, missing } = searched === period ? exact : await load(searched);
+    fill(links, ...actions(searched, period, subject));
     const groups = causes(events),
       failed = groups[0]?.[0];
     // Nodes drop the details of old failures, but their counts still name the routes.
@@ -187,4 +185,14 @@ export class Inspector {
 function widened({ from, to }: Period): Period {
   const margin = Math.max(0, Math.ceil((300_000 - (to - from)) / 120_000) * 60_000);
   return { from: from - margin, to: to + margin };
+}
+
+/** Links to the requests of the period that was searched, to its charts, and to the subject's page. */
+function actions(searched: Period, period: Period, subject: string): Child[] {
+  const action = (text: string, ...path: string[]) => h("a", { class: "button", href: href(...path) }, text);
+  return [
+    action("List the requests", "live", subject, periodSegment(searched)),
+    action(subject ? "Show its charts" : "Zoom in", "overview", periodSegment(widened(period)), subject),
+    subject && action(`Open the ${subject.split(":")[0]}`, ...subject.split(/[:/]/)),
+  ];
 }
