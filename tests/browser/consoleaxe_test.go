@@ -25,10 +25,10 @@ func consoleAccessibility(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "document/mall/carts/one", `{"data": [`+strings.Repeat("1,", 99)+`1]}`)
 	p.run(string(axe) + `;""`)
 	p.see("nav a", "Routes")
-	pages := strings.Fields(p.run(`[...document.querySelectorAll(".side nav a")].map((a) => a.hash).join(" ")`) + `
+	pages := strings.FieldsSeq(p.run(`[...document.querySelectorAll(".side nav a")].map((a) => a.hash).join(" ")`) + `
 		#/overview/start #/namespace/mall #/service/mall/till #/module/mall/long #/route/mall/pay #/domain/mall/mall #/collection/mall/carts
 		#/document/mall/carts #/document/mall/carts/one #/consumer/mall/acme #/key/mall/acme-prod #/secret/+ #/token/+ #/nowhere`)
-	for _, hash := range pages {
+	for hash := range pages {
 		p.visit(hash)
 		p.audit(hash)
 	}
