@@ -59,10 +59,16 @@ require (
 require (
 	github.com/andybalholm/cascadia v1.3.5
 	github.com/getkin/kin-openapi v0.154.0
+	github.com/tidwall/gjson v1.21.3
+	github.com/tidwall/sjson v1.2.12
 	pgregory.net/rapid v1.3.0
 )
 
-require github.com/go-openapi/jsonpointer v1.0.0 // indirect
+require (
+	github.com/go-openapi/jsonpointer v1.0.0 // indirect
+	github.com/tidwall/match v1.2.0 // indirect
+	github.com/tidwall/pretty v1.3.1 // indirect
+)
 
 require (
 	cel.dev/expr v0.25.3 // indirect

@@ -39,6 +39,8 @@ type App interface {
 	DomainStatus(ctx context.Context, domain resource.Key) (DomainStatus, error)
 	// Usage lists the quotas of a consumer, after clearing their counts if reset is true. It is called after State.
 	Usage(consumer *resource.Consumer, reset bool) ([]Quota, error)
+	// TokenUsage is Usage for a consumer's tokens by model.
+	TokenUsage(consumer *resource.Consumer, reset bool) []ModelUsage
 	// Explain tells where a request would go. It is called after State.
 	Explain(ctx context.Context, request explain.Request) (*explain.Answer, error)
 	// Audit lists the routes of the selected namespaces with their guards. It is called after State.

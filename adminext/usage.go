@@ -13,6 +13,17 @@ import (
 // Quota is a consumer's use of a limit.
 type Quota = ratelimit.Quota
 
+// ModelUsage is a consumer's tokens for one model.
+type ModelUsage = ratelimit.ModelUsage
+
+// modelRow lists a [ModelUsage] among quotas.
+type modelRow struct {
+	ModelUsage
+	Window string `json:"window"`
+	Count  string `json:"count"`
+	Used   int64  `json:"used"`
+}
+
 // usageSegment follows the path of a consumer.
 const usageSegment = "usage"
 
@@ -38,5 +49,12 @@ func usage(c *call) (*reply, error) {
 	if reset {
 		c.audit("reset the usage of a consumer", zap.String("namespace", key.Namespace), zap.String("consumer", key.Name))
 	}
-	return dataReply(http.StatusOK, quotas, nil), nil
+	rows := make([]any, 0, len(quotas))
+	for _, quota := range quotas {
+		rows = append(rows, quota)
+	}
+	for _, u := range c.app.TokenUsage(consumer, reset) {
+		rows = append(rows, modelRow{u, "month", "tokens", u.Input + u.Output})
+	}
+	return dataReply(http.StatusOK, rows, nil), nil
 }

@@ -15,12 +15,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy/cors"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/directives"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ip"
+	"github.com/dgate-io/caddy-dgate/handlers/policy/llm"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/mirror"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/validate"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 func init() {
+	models := llm.Spec()
+	models.Traits.Level = state.LevelTokens
 	builtin := []policy.Spec{
 		auth.Spec(),
 		auth.JWTSpec(),
@@ -30,6 +34,7 @@ func init() {
 		cors.Spec(),
 		directives.Spec(),
 		ip.Spec(),
+		models,
 		mirror.Spec(),
 		ratelimit.Spec(),
 		validate.Spec(),

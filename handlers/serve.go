@@ -108,15 +108,22 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 		return gw.Serve(w, r, match, client, &route.state.Trace, h.app.Proxy())
 	}
 	return h.app.Policies().Serve(match, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		return gw.Serve(w, r, match, client, &request.StateOf(r).Trace, h.app.Proxy()) // r may be a detached copy
+		state := request.StateOf(r) // r may be a detached copy
+		match, err := state.Detour(r.Context(), gw.Via, match)
+		if err != nil {
+			return err
+		}
+		return gw.Serve(w, r, match, client, &state.Trace, h.app.Proxy())
 	}))
 }
 
-// writeProblem responds to an error if the namespace has errors: json, and reports whether it has.
+// writeProblem responds to an error if a policy writes the errors of the route or the namespace has errors: json, and
+// reports whether it has.
 func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Request, err error) bool {
 	cors, ok := route.Match.JSONErrors()
-	status := request.StatusOf(err)
-	if !ok || w.Status != 0 || status < http.StatusBadRequest || status == gateway.StatusClientClosed {
+	status, extra := request.StatusOf(err), route.state.PeekExtra()
+	formatted := extra != nil && extra.WriteError != nil
+	if !ok && !formatted || w.Status != 0 || status < http.StatusBadRequest || status == gateway.StatusClientClosed {
 		return false
 	}
 	request.SetErrorHeaders(w.Header(), err, h.debug)
@@ -124,7 +131,11 @@ func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Reques
 		// The step sets its headers and returns the nil of this handler.
 		_ = h.app.Policies().chains.ServeCORS(cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }))
 	}
-	request.WriteProblem(w, r, status)
+	if formatted {
+		extra.WriteFormatted(w, r, err)
+	} else {
+		request.WriteProblem(w, r, status)
+	}
 	return true
 }
 

@@ -228,7 +228,9 @@ func TestAcrossPolicies(t *testing.T) {
 	t.Parallel()
 	var names []string
 	for _, info := range handlers.PolicyInfos() {
-		names = append(names, info.Name)
+		if info.Name != "llm" { // it takes only JSON requests, and is no directive: llm_test.go combines it with the same features
+			names = append(names, info.Name)
+		}
 	}
 	names = append(names, "module") // no policy, but a step as they are
 	for _, name := range names {

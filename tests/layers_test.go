@@ -17,7 +17,7 @@ const module = "github.com/dgate-io/caddy-dgate"
 var layers = [][]string{
 	{"internal/clock", "internal/drain"},
 	{"internal/change/candidate", "internal/text/codeframe", "internal/http1", "internal/js/jsx", "internal/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/schedule", "internal/js/sourcemap", "internal/gateway/tail", "internal/text", "internal/urlpath", "internal/version", "internal/watch", "types"},
-	{"internal/change/rehearsal"},
+	{"internal/change/rehearsal", "internal/gateway/traffic"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt"},
 	{"internal/console", "internal/gateway/audit", "internal/gateway/explain", "internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest", "internal/cli/openapi", "internal/state"},
 	{"internal/backup", "internal/js/host", "internal/cli/kong", "internal/change", "internal/keyring"},

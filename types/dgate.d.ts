@@ -279,8 +279,10 @@ declare namespace DGate {
 			tenants?: string | string[];
 			/** PEM certificates of the CAs to trust when connecting to the issuer. On a site, `{file./etc/ca.pem}` reads them from a file. Default: the system's CAs. */
 			ca?: string;
-			/** Accepted audiences (`aud`); one match is enough. Default: any. */
+			/** Accepted audiences (`aud`); one match is enough. Default: resource if it is set, else any. */
 			audience?: string | string[];
+			/** URL of the protected API, such as `https://api.example.com/mcp`, for OAuth discovery (RFC 9728). The policy serves the metadata at `/.well-known/oauth-protected-resource/mcp`, which the route must match, and names it in `WWW-Authenticate`. */
+			resource?: string;
 			/** URL of the JSON Web Key Set. It is cached for ten minutes. A token with an unknown key triggers a refresh, at most every ten seconds. */
 			jwks?: string;
 			/** The public key or its certificate, in PEM. On a site, `{file./etc/jwt.pem}` reads it from a file. */
@@ -316,6 +318,13 @@ declare namespace DGate {
 			forward?: boolean;
 			/** Namespace of the keys, on a site. Routes use their own. Default: `default`. */
 			namespace?: string;
+		};
+		/** Counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages API, and compatible servers. The counts go to limits with `count: tokens`, the access log, metrics and tail. The route's rejections get the provider's error format. */
+		"llm": {
+			/** The models that clients can name; others get 404. Each has a list of entries such as `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and `model` to the client's. Default: any model, unchanged. */
+			models?: Record<string, Record<string, string>[]>;
+			/** The largest request body. Default: 32 MiB. */
+			max_body?: string | number;
 		};
 		/** Sends a copy of each completed request to another server, and ignores the response. The copy has all request headers and `X-DGate-Mirror: true`; requests with that header are not mirrored again. */
 		"mirror": {
@@ -361,7 +370,7 @@ declare namespace DGate {
 		};
 		/** Limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets. */
 		"rate-limit": {
-			/** Number of requests allowed per window. */
+			/** Number of requests or tokens allowed per window. */
 			limit: number;
 			/** A duration from 1s to 31d for a sliding window, or `day`, `week` or `month` for a calendar period. */
 			window: string | number;
@@ -375,6 +384,8 @@ declare namespace DGate {
 			plans?: Record<string, number>;
 			/** Limits of a namespace with the same name and window share their counters. Without a name, the counters belong to the resource, `window`, `by` and `when`. */
 			name?: string;
+			/** What to count: `requests`, or the `tokens` that the policy llm reports. Default: requests. */
+			count?: string;
 		};
 		/** Checks requests against JSON Schemas. Invalid requests get 400 with application/problem+json (RFC 9457) that lists the errors. */
 		"validate": {

@@ -151,6 +151,9 @@ func (a *App) Usage(_ *resource.Consumer, reset bool) ([]adminext.Quota, error) 
 	return []adminext.Quota{quota}, nil
 }
 
+// TokenUsage implements [adminext.App]: no consumer has used a model.
+func (a *App) TokenUsage(*resource.Consumer, bool) []adminext.ModelUsage { return nil }
+
 // Audit implements [adminext.App]. There is no routing table, so the report is empty.
 func (a *App) Audit(func(string) bool) *audit.Report { return &audit.Report{} }
 

@@ -26,8 +26,8 @@ import (
 // options share a handler, also across namespaces.
 //
 // It may implement [caddy.Provisioner], [caddy.Validator], [caddy.CleanerUpper], [TraitsAdjuster], [Linter],
-// [SecretChecker], [Cacher], [Throttler] and [Receiver]. Provision also runs to check a change before it is stored, so it
-// must not connect anywhere. Cleanup runs after the last request, or when provisioning has failed.
+// [SecretChecker], [Cacher], [Throttler], [ErrorWriter] and [Receiver]. Provision also runs to check a change before it is
+// stored, so it must not connect anywhere. Cleanup runs after the last request, or when provisioning has failed.
 type Handler = caddyhttp.MiddlewareHandler
 
 // Spec describes a policy.
@@ -136,6 +136,7 @@ func Register(spec Spec) {
 				Guard: traits.Guard, Access: traits.Access, KeepsRequest: traits.KeepsRequest,
 				IdentityHeaders: traits.IdentityHeaders, Caches: caches, Level: traits.Level,
 				RewritesPath: traits.RewritesPath, Preflights: traits.Phase == PhaseCORS,
+				ReportsUsage: traits.ReportsUsage, NeedsUsage: traits.NeedsUsage,
 			}
 		},
 	})

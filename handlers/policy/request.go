@@ -6,6 +6,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
 
 // ClientIP returns the client's IP address, as Caddy determines it with trusted_proxies.
@@ -58,9 +59,21 @@ func (c userClaims) Placeholder(name string) (any, bool) {
 	return value, true
 }
 
-// Count increments one of [Spec.Counters] for the route of a request. Beyond 50 label values for a route, new ones are
-// counted as "(other)".
-func Count(r *http.Request, counter, label string) { request.StateOf(r).Stats.Count(counter, label) }
+// OtherLabel replaces the label values of a route's counter beyond the first 50.
+const OtherLabel = "(other)"
+
+// Count increments one of [Spec.Counters] for the route of a request.
+func Count(r *http.Request, counter, label string) { Add(r, counter, label, 1) }
+
+// Add is [Count] with an amount. A negative one is ignored.
+func Add(r *http.Request, counter, label string, n int) {
+	if n >= 0 {
+		request.StateOf(r).Stats.Add(counter, label, uint64(n))
+	}
+}
+
+// AcceptsGzip reports whether the request's Accept-Encoding allows gzip.
+func AcceptsGzip(r *http.Request) bool { return gateway.AcceptsGzip(r.Header) }
 
 // Log sets a field of the access log's dgate object, and the placeholder {http.dgate.<name>}.
 func Log(r *http.Request, name, value string) { request.StateOf(r).SetField(name, value) }

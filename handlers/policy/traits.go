@@ -24,6 +24,8 @@ type Traits struct {
 	Exclusive bool
 	// NeedsIdentity causes a warning if authentication comes after the policy.
 	NeedsIdentity bool
+	// ReportsUsage says that the policy calls [Env.ReportUsage]. A route with a step that has NeedsUsage must have one.
+	ReportsUsage, NeedsUsage bool
 	// IdentityHeaders are request headers that the policy sets from verified credentials. The client's own are removed,
 	// even if the step is skipped.
 	IdentityHeaders []string

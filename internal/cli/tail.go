@@ -156,6 +156,12 @@ func eventLine(e tail.Event) string {
 	for _, step := range e.Steps {
 		parts = append(parts, "· "+step.Name+" "+short(step.Took))
 	}
+	if u := e.Usage; u != nil {
+		parts = append(parts, fmt.Sprintf("· %s %d + %d tokens", u.Model, u.Input, u.Output))
+		if u.Estimated {
+			parts = append(parts, "(estimated)")
+		}
+	}
 	if why := strings.Trim(e.Policy+": "+e.Reason, ": "); why != "" {
 		parts = append(parts, "· "+why)
 	}

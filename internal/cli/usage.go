@@ -12,7 +12,7 @@ import (
 // usageCommand shows or resets the quotas of a consumer.
 func (s *session) usageCommand(consumer *resource.Kind) *cobra.Command {
 	var reset bool
-	v := subresource("usage", "Show or reset the quotas of a %s")
+	v := subresource("usage", "Show or reset the quotas and LLM tokens of a %s")
 	show := v.run
 	v.run = func(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
 		if !reset {

@@ -185,15 +185,15 @@ func (x *Exchange) url(in *url.URL) *url.URL {
 
 // askReadable asks for an answer in one of the encodings that responseModifier can read.
 func askReadable(h http.Header) {
-	if acceptsGzip(h) {
+	if AcceptsGzip(h) {
 		h["Accept-Encoding"] = []string{"gzip"}
 	} else {
 		h["Accept-Encoding"] = []string{"identity"}
 	}
 }
 
-// acceptsGzip tells whether the client's Accept-Encoding allows gzip.
-func acceptsGzip(h http.Header) bool {
+// AcceptsGzip tells whether the client's Accept-Encoding allows gzip.
+func AcceptsGzip(h http.Header) bool {
 	for _, line := range h["Accept-Encoding"] {
 		for item := range strings.SplitSeq(line, ",") {
 			coding, weight, _ := strings.Cut(strings.ReplaceAll(item, " ", ""), ";")

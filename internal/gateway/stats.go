@@ -47,14 +47,17 @@ type Series struct{ Counter, Label string }
 const maxLabels = 50
 
 // Count increments a policy's counter. s may be nil.
-func (s *RouteStats) Count(counter, label string) {
+func (s *RouteStats) Count(counter, label string) { s.Add(counter, label, 1) }
+
+// Add is Count with an amount.
+func (s *RouteStats) Add(counter, label string, n uint64) {
 	if s == nil {
 		return
 	}
 	labels := 0
 	for c := s.labeled.first.Load(); c != nil; c = c.next {
 		if c.key == (Series{counter, label}) {
-			c.value.Add(1)
+			c.value.Add(n)
 			return
 		} else if c.key.Counter == counter {
 			labels++
@@ -63,7 +66,7 @@ func (s *RouteStats) Count(counter, label string) {
 	if labels >= maxLabels || !utf8.ValidString(label) {
 		label = "(other)"
 	}
-	s.labeled.add(Series{counter, label})
+	s.labeled.of(Series{counter, label}).Add(n)
 }
 
 // counts is a lock-free list of counters, for keys of which few are ever used.
@@ -75,13 +78,15 @@ type count[K comparable] struct {
 	next  *count[K]
 }
 
-func (l *counts[K]) add(key K) {
+func (l *counts[K]) add(key K) { l.of(key).Add(1) }
+
+// of finds or adds the counter of a key.
+func (l *counts[K]) of(key K) *atomic.Uint64 {
 	for {
 		first := l.first.Load()
 		for c := first; c != nil; c = c.next {
 			if c.key == key {
-				c.value.Add(1)
-				return
+				return &c.value
 			}
 		}
 		l.first.CompareAndSwap(first, &count[K]{key: key, next: first})

@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -121,10 +122,14 @@ func (c *counter) idle(now int64) bool {
 //nolint:gosec // amounts are at most MaxLimit, and sums far below 1<<63
 func (c *counter) decide(q *Claim, also *tally, periodLeft time.Duration, now int64) (d Decision) {
 	r, cost := &q.Rule, uint64(q.Cost)
-	bucket := c.expires == 0 && q.Mode != Counted
-	c.move(now)
+	bucket := c.expires == 0 && (q.Mode == Count || q.Mode == Peek)
+	if c.move(now); q.Mode == Charge {
+		return c.charge(cost, r.pace)
+	}
 	if q.Mode == Counted {
 		cost = 0
+	} else if q.Mode == Below {
+		cost = 1
 	} else if r.pace < c.pace { // only an admission slows it, so that earlier requests keep their pace
 		c.setPace(r.pace, now)
 	}
@@ -161,6 +166,18 @@ func (c *counter) decide(q *Claim, also *tally, periodLeft time.Duration, now in
 		d.More = max(d.More, time.Duration(c.full-now-int64(r.burst-want)*r.pace))
 	}
 	return d
+}
+
+// charge counts a cost without a decision. A calendar period continues in its unused parts when one is full.
+func (c *counter) charge(cost uint64, pace int64) Decision {
+	part := c.newest
+	for c.expires != 0 && part > 0 && uint64(*c.own.at(part))+cost > math.MaxUint32 {
+		part--
+	}
+	c.own.total += cost
+	c.own.add(part, cost)
+	c.pace = pace
+	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, reset: c.reset, cost: uint32(cost)}} //nolint:gosec // at most MaxLimit
 }
 
 // refund takes back a count, and reports whether it was still there.
@@ -200,6 +217,9 @@ func (c *counter) hear(from *header, t *told, at, before, now int64) {
 	}
 	growth, first := t.total-known.total, known.total == 0
 	known.tally = tally{total: t.total}
+	if c.expires != 0 {
+		before = 0 // its parts are not times
+	}
 	for age, n := range t.ages {
 		if back := c.newest - c.part(at) + max(int64(age)-before, 0); back <= parts {
 			known.add(c.newest-back, uint64(n))

@@ -32,6 +32,7 @@ type Limiter struct {
 	sharing atomic.Bool   // there are other nodes to tell
 	urgent  chan struct{} // has a value if the file should be saved now
 	upgrade upgrade
+	models  modelNames
 
 	mu     sync.Mutex
 	others map[string]*other // by name
@@ -83,7 +84,7 @@ func (l *Limiter) Decide(q *Claim) Decision {
 	s := l.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if q.Mode != Count && s.counters[key] == nil {
+	if q.Mode != Count && q.Mode != Charge && s.counters[key] == nil {
 		return newCounter(key, q.Rule.length, expires, now).decide(q, &also, periodLeft, now)
 	}
 	c := s.counter(key, q.Rule.length, expires, q.Pool, now)

@@ -19,6 +19,7 @@ const (
 	update                    // what the sender has admitted in the last interval
 	snapshot                  // counts of any age
 	positions                 // not counts, but entries of [position]
+	models                    // the same entries, for the names of models
 )
 
 // maxMessage is about how long a message gets.
@@ -68,18 +69,20 @@ var errMessage = errors.New("cannot decode a rate limit message from another nod
 
 // read takes in a message that was written at a time; see [counter.hear]. It returns the header.
 func (l *Limiter) read(message []byte, at, before int64) (from header, err error) {
-	if len(message) < headerSize || kind(message[0]) < legacy || kind(message[0]) > positions {
+	if len(message) < headerSize || kind(message[0]) < legacy || kind(message[0]) > models {
 		return from, errMessage
 	}
 	from = header{kind(message[0]), binary.LittleEndian.Uint64(message[1:])}
 	m := reader{rest: message[headerSize:]}
 	for len(m.rest) > 0 && !m.failed {
-		if from.kind == positions {
-			if limit, p := readPosition(&m); !m.failed {
-				l.addPosition(limit, p)
+		if from.kind < positions {
+			if t := readTold(&m, from.kind); !m.failed {
+				l.hear(&from, &t, at, before)
 			}
-		} else if t := readTold(&m, from.kind); !m.failed {
-			l.hear(&from, &t, at, before)
+		} else if key, p := readPosition(&m); !m.failed && from.kind == models {
+			l.addModel(key, p)
+		} else if !m.failed {
+			l.addPosition(key, p)
 		}
 	}
 	if m.failed {

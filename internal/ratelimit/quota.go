@@ -14,6 +14,8 @@ type Quota struct {
 	Window string `json:"window"`
 	// Timezone is that of a calendar period, if it is not UTC.
 	Timezone string `json:"timezone,omitempty"`
+	// Count is "tokens", or empty for requests.
+	Count string `json:"count,omitempty"`
 	// Limit is that of the consumer's plan.
 	Limit int `json:"limit"`
 	// Used is the count in the window. It can exceed the limit.

@@ -1,6 +1,9 @@
 package ratelimit
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Rule says how much may pass in a window.
 type Rule struct {
@@ -11,7 +14,9 @@ type Rule struct {
 
 // Bounds of rules.
 const (
-	MaxLimit  = 1_000_000_000
+	MaxLimit = 1_000_000_000
+	// MaxBudget is the largest limit of a calendar period whose counter only gets claims of the mode [Charge].
+	MaxBudget = min(50_000_000_000, math.MaxInt)
 	MinWindow = time.Second
 	MaxWindow = 31 * 24 * time.Hour
 	// MinQuota is the shortest window whose counts survive a restart.
@@ -31,7 +36,7 @@ func NewRule(limit, burst int, window time.Duration) Rule {
 }
 
 // Limit is how many requests may pass in a window.
-func (r Rule) Limit() int { return int(r.limit) } //nolint:gosec // at most MaxLimit
+func (r Rule) Limit() int { return int(r.limit) } //nolint:gosec // at most MaxBudget
 
 // Claim asks for an amount of a limit.
 type Claim struct {
@@ -55,6 +60,8 @@ const (
 	Count   Mode = iota // count the cost if it is within the limit
 	Peek                // only decide
 	Counted             // only decide, by the window alone, about a cost that an earlier claim has counted
+	Below               // only decide, by the window alone, whether the count is below the limit
+	Charge              // count the cost, also beyond the limit
 )
 
 // Never is the wait of a cost that exceeds the limit or the burst.

@@ -193,10 +193,10 @@ func (l *Limiter) everything(tell func(message []byte) error) error {
 }
 
 // snapshot tells of the selected counters, with the counts of all nodes, and drops finished ones. Unless the kind is
-// legacy, it begins with the positions.
+// legacy, it begins with the positions and the names of models.
 func (l *Limiter) snapshot(k kind, selected func(*counter) bool, tell func(message []byte) error) error {
 	if k != legacy {
-		for _, message := range l.positionMessages() {
+		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
 			if err := tell(message); err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -74,15 +75,29 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 	return all
 }
 
-// ServiceUses lists the services that the policies of a resource name in an option `service`.
+// ServiceUses lists the services that the policies of a resource name in an option `service`, or in the lists of an
+// option `models`.
 func ServiceUses(holder PolicyHolder) (refs []Reference) {
 	for i, step := range holder.Steps() {
-		var options struct {
-			Service string `json:"service"`
+		if step.Policy == "" || !bytes.Contains(step.Options, []byte(`"service"`)) {
+			continue
 		}
-		if step.Policy != "" && bytes.Contains(step.Options, []byte(`"service"`)) && json.Unmarshal(step.Options, &options) == nil && options.Service != "" {
-			target := Key{Kind: "service", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: options.Service}
-			refs = append(refs, Reference{Field: index("use", i) + "." + step.Policy + ".service", Target: target})
+		var options struct {
+			Service string                                `json:"service"`
+			Models  map[string][]struct{ Service string } `json:"models"`
+		}
+		_ = json.Unmarshal(step.Options, &options) // a member of another type is no reference
+		add := func(field, name string) {
+			if name != "" {
+				target := Key{Kind: "service", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: name}
+				refs = append(refs, Reference{Field: index("use", i) + "." + step.Policy + "." + field, Target: target})
+			}
+		}
+		add("service", options.Service)
+		for _, model := range slices.Sorted(maps.Keys(options.Models)) {
+			for n, entry := range options.Models[model] {
+				add(index("models."+model, n)+".service", entry.Service)
+			}
 		}
 	}
 	return refs

@@ -9,7 +9,7 @@ import (
 
 // FeatureLevel is the newest level of commands that this version of the program understands. A
 // command says which level it needs; one above ours stops this node from applying.
-const FeatureLevel = 12
+const FeatureLevel = 13
 
 // level is the [FeatureLevel] that a change needs. A new type of change has the next one, so that it is
 // not proposed before all members understand it.
@@ -48,6 +48,8 @@ const (
 	// LevelRoutes is that of hosts, when and rewrite in routes, errors in namespaces, and the options of validate that
 	// came with them.
 	LevelRoutes = 12
+	// LevelTokens is that of the policy llm, count in rate limits, and resource in jwt.
+	LevelTokens = 13
 )
 
 // levelOfData is the level that a resource needs, as it is stored.

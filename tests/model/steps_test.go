@@ -157,6 +157,9 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 	"cache": func(_ generator, t *rapid.T) step {
 		return step{options: pick(t, "options", object{"ttl": "1h"}, object{"ttl": "1h"}, object{}), undecided: skipStep}
 	},
+	"llm": func(generator, *rapid.T) step { // no POST has a model
+		return step{options: object{}, undecided: runStep, run: func(v *visit) bool { return v.method != http.MethodPost }}
+	},
 	"mirror": func(g generator, _ *rapid.T) step {
 		return step{options: object{"to": g.sink}, undecided: skipStep}
 	},

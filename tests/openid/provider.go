@@ -64,6 +64,7 @@ func New(t testing.TB) *Provider {
 		about := map[string]any{
 			"issuer": p.URL, "jwks_uri": p.URL + "/keys", "authorization_endpoint": p.URL + "/login", "token_endpoint": p.URL + "/token",
 			"end_session_endpoint": p.URL + "/end?a=b", "id_token_signing_alg_values_supported": []string{p.key.Load().Algorithm},
+			"response_types_supported": []string{"code"}, "subject_types_supported": []string{"public"}, "code_challenge_methods_supported": []string{"S256"},
 		}
 		if p.UserInfo != "" {
 			about["userinfo_endpoint"] = p.URL + "/userinfo"
@@ -137,6 +138,9 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		expires = -1
 	}
 	tokens := map[string]any{"access_token": "x", "token_type": "Bearer", "expires_in": expires, "id_token": p.Token(asked.Get("nonce"))}
+	if resource := r.FormValue("resource"); resource != "" { // RFC 8707
+		tokens["access_token"] = p.sign(map[string]any{"aud": resource, "scope": asked.Get("scope")})
+	}
 	if !strings.Contains(asked.Get("scope"), "offline_access") || asked.Get("prompt") == "consent" { // as OpenID Connect Core, 11 has it
 		if p.refresh == "" || !p.Lasting {
 			p.refresh = rand.Text()
@@ -148,15 +152,19 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 
 // Token returns an ID token of ada.
 func (p *Provider) Token(nonce string) string {
+	return p.sign(map[string]any{"aud": ClientID, "email": "ada@a.test", "nonce": nonce, "padding": p.Padding})
+}
+
+// sign returns a token of ada with some claims.
+func (p *Provider) sign(claims map[string]any) string {
 	key := p.key.Load()
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(key.Algorithm), Key: key}, nil)
 	if err != nil {
 		p.t.Error(err)
 		return ""
 	}
-	text, err := jwt.Signed(signer).Claims(map[string]any{
-		"iss": p.URL, "aud": ClientID, "sub": "ada", "email": "ada@a.test", "nonce": nonce, "exp": time.Now().Add(time.Hour).Unix(), "padding": p.Padding,
-	}).Claims(p.Claims).Serialize()
+	text, err := jwt.Signed(signer).Claims(map[string]any{"iss": p.URL, "sub": "ada", "exp": time.Now().Add(time.Hour).Unix()}).
+		Claims(claims).Claims(p.Claims).Serialize()
 	if err != nil {
 		p.t.Error(err)
 	}

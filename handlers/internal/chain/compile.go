@@ -19,6 +19,8 @@ type compiled struct {
 	guarded bool // whether a cache in front of the chain must be bypassed
 	err     error
 
+	errorWriters []step // those with a [policy.ErrorWriter]
+
 	// identity lists the headers that steps set from verified credentials. Those in ambiguous also carry the
 	// credentials, so they can be removed only after the last step.
 	identity, ambiguous []string
@@ -72,6 +74,15 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		c.guarded = c.guarded || !cacheSafe(st.handler, st.traits, chain.Steps[st.index].When)
 	}
 	c.collectHeaders()
+	for _, st := range c.steps {
+		if _, ok := st.handler.(policy.ErrorWriter); ok {
+			c.errorWriters = append(c.errorWriters, st)
+		}
+	}
+	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 &&
+		!slices.ContainsFunc(steps, func(st step) bool { return st.traits.ReportsUsage }) { // only after concurrent changes
+		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
+	}
 	return c
 }
 

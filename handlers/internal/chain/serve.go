@@ -60,7 +60,21 @@ func (s *Set) Serve(chain *gateway.Chain, m gateway.Match, w http.ResponseWriter
 	if err != nil && state.Policy != "" && state.Reason == "" {
 		state.Reason = request.Reason(err)
 	}
+	if err != nil {
+		c.chooseErrorWriter(chain, state, r)
+	}
 	return err
+}
+
+// chooseErrorWriter records the first step that applies of those that write error responses.
+func (c *compiled) chooseErrorWriter(chain *gateway.Chain, state *request.State, r *http.Request) {
+	for _, st := range c.errorWriters {
+		if applies, _ := st.applies(r); applies { // the request has failed already
+			extra := state.Extra()
+			extra.WriteError, extra.ErrorPolicy = st.handler.(policy.ErrorWriter).WriteError, chain.Steps[st.index].Policy
+			return
+		}
+	}
 }
 
 // begin prepares a request for the first step: it gets the placeholders of its route, and loses the identity headers

@@ -26,6 +26,7 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 	}
 	e.Route, e.Module, e.Service, e.Upstream = s.Route, s.Module, s.CalledService(), s.Upstream()
 	e.Steps, e.Policy, e.Reason, e.Client = s.State.Steps, s.Policy, s.reason(e.Status, err), ClientIP(r)
+	e.Usage = s.PeekExtra().usage()
 	if s.Fault != nil {
 		e.FailedUpstream = s.Fault.URL
 	}
@@ -66,6 +67,9 @@ func (s *State) StoredReason(reason string, err error, m *gateway.Match, query s
 	}
 	return traffic.Redact(reason, query, header)
 }
+
+// ConsumerName returns the name of the consumer, which the request must have.
+func (s *State) ConsumerName() string { return consumerName(s.State.Consumer) }
 
 // consumerName returns the name in the JSON of a consumer, which is its first member as the store writes it.
 func consumerName(data []byte) string {

@@ -3,6 +3,7 @@ package request
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -43,15 +44,35 @@ var problems = map[int]struct {
 	http.StatusGatewayTimeout:        {"The upstream did not respond in time.", grpcDeadlineExceeded},
 }
 
-// WriteProblem responds with the problem details (RFC 9457) of an error status. A gRPC client gets a response with only
-// trailers, whose HTTP status must be 200.
-func WriteProblem(w http.ResponseWriter, r *http.Request, status int) {
-	h, problem := w.Header(), problems[status]
-	message := cmp.Or(problem.message, "The request failed.")
+// PublicError is an error whose message a client may read.
+type PublicError string
+
+func (p PublicError) Error() string { return string(p) }
+
+// WriteFormatted responds to an error through the policy that writes the errors of the route.
+func (e *Extra) WriteFormatted(w http.ResponseWriter, r *http.Request, err error) {
+	status := StatusOf(err)
+	message := prepareProblem(w.Header(), status)
+	if public, ok := errors.AsType[PublicError](err); ok {
+		message = string(public)
+	}
+	e.WriteError(w, r, status, message)
+}
+
+// prepareProblem sets the headers of an error response, and returns the generic message for its status.
+func prepareProblem(h http.Header, status int) string {
 	for _, name := range [...]string{"Content-Length", "Content-Encoding", "Content-Range", "Etag", "Last-Modified", "Expires", "Cdn-Cache-Control"} {
 		delete(h, name) // a step has set it for another response
 	}
 	h.Set("Cache-Control", "no-store")
+	return cmp.Or(problems[status].message, "The request failed.")
+}
+
+// WriteProblem responds with the problem details (RFC 9457) of an error status. A gRPC client gets a response with only
+// trailers, whose HTTP status must be 200.
+func WriteProblem(w http.ResponseWriter, r *http.Request, status int) {
+	h, problem := w.Header(), problems[status]
+	message := prepareProblem(h, status)
 	if protocol := grpcProtocol(r); protocol != "" {
 		h.Set("Content-Type", protocol)
 		h.Set("Grpc-Status", strconv.Itoa(cmp.Or(problem.grpc, grpcUnknown)))

@@ -61,6 +61,7 @@ type field struct{ name, value string }
 type fields struct {
 	list  []field
 	short [2]field
+	extra *Extra // not cloned: it belongs to the client's request
 }
 
 func (f *fields) clone() *fields {
@@ -112,13 +113,17 @@ func ClientIP(r *http.Request) string {
 	return ip
 }
 
-// SetField sets a field of the access log's dgate object, which is also the placeholder {http.dgate.<name>}.
-func (s *State) SetField(name, value string) {
+func (s *State) ensureFields() *fields {
 	if s.fields == nil {
 		s.fields = new(fields)
 		s.fields.list = s.fields.short[:0]
 	}
-	for i, f := range s.fields.list {
+	return s.fields
+}
+
+// SetField sets a field of the access log's dgate object, which is also the placeholder {http.dgate.<name>}.
+func (s *State) SetField(name, value string) {
+	for i, f := range s.ensureFields().list {
 		if f.name == name {
 			s.fields.list[i].value = value
 			return
@@ -171,6 +176,7 @@ func (s *State) MarshalLogObject(enc zapcore.ObjectEncoder) error {
 	for f := range s.allFields {
 		enc.AddString(f.name, f.value)
 	}
+	logUsage(enc, s.PeekExtra().usage())
 	if s.Reason != "" { // not a placeholder: it can say more than a client may know
 		enc.AddString("reason", s.Reason)
 	}

@@ -27,6 +27,7 @@ type recording struct {
 	request     *http.Request
 	vars        map[string]any
 	requestBody *request.BodyRecorder
+	failedOver  bool // whether a policy has sent the request to several services
 
 	mu           sync.Mutex // the upstream's response may arrive after the request has ended
 	response     *http.Response

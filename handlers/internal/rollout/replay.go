@@ -81,8 +81,9 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
+	var table *gateway.Trial
 	if baseline != nil {
-		result.view = rp.candidate.Overlay.View(change.InReplay)
+		result.view, table = rp.candidate.Overlay.View(change.InReplay), rp.candidate
 	}
 	r := rec.replayRequest(result.view.With(ctx), run, to)
 	state := request.StateOf(r)
@@ -90,7 +91,17 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	ip := request.ClientIP(r)
 	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		return rp.rehearser.Serve(w, r, m, ip, &request.StateOf(r).Trace, upstream)
+		if result.stopped { // a policy has taken that for a failure of the service
+			return errStopped
+		}
+		state := request.StateOf(r)
+		m, err := state.Detour(r.Context(), func(ctx context.Context, _ gateway.Match, service string) (gateway.Match, error) {
+			return rp.rehearser.Via(ctx, table, matched.Match, service)
+		}, m)
+		if err != nil {
+			return err
+		}
+		return rp.rehearser.Serve(w, r, m, ip, &state.Trace, upstream)
 	})
 	state.Names, state.Stats, state.State.Watched = m.Names(), m.Stats(), true
 	if steps := m.Chain(); steps != nil {
@@ -101,6 +112,10 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	err := rp.serve(m, to, r, serve)
 	if ctx.Err() != nil {
 		run.Undecided("the response did not end within " + maxReplay.String())
+	}
+	extra := state.PeekExtra()
+	if rec.failedOver || extra != nil && extra.FailedOver && !result.stopped { // the recording has only the last response
+		run.Undecided("the request failed over to another service or model")
 	}
 	result.effects = rp.effects(ctx, run)
 	result.Names, result.steps, result.undecided = m.Names(), state.State.Steps, run.Why()
@@ -114,15 +129,20 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		result.reason = request.Reason(err)
 	}
 	result.response = responseParts(to, matched.Match, err)
+	if err != nil && extra != nil && extra.WriteError != nil {
+		result.response[errorFormat] = "that of " + extra.ErrorPolicy
+	}
 	return result
 }
+
+const errorFormat = "the format of errors"
 
 // responseParts splits a response, or the one that an error becomes.
 func responseParts(to *responseRecorder, m gateway.Match, err error) parts {
 	request.SetErrorHeaders(to.Header(), err, false)
 	p := to.parts()
 	if err != nil {
-		p["the format of errors"] = m.ErrorFormat()
+		p[errorFormat] = m.ErrorFormat()
 	}
 	return p
 }

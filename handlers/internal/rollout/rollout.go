@@ -136,7 +136,7 @@ func (req *Request) End(status int, truncated bool, state *request.State) {
 		tally.Served(req.open.InCanary, status, status >= http.StatusInternalServerError || status == gateway.StatusClientClosed || truncated || state.State.Failure != nil)
 	case req.upgrade:
 		req.countUpgrade()
-	case req.rehearse(status, state.Limited):
+	case req.rehearse(status, state):
 		return // the replay ends it
 	default:
 		tally.Skipped()
@@ -145,17 +145,20 @@ func (req *Request) End(status int, truncated bool, state *request.State) {
 }
 
 // rehearse queues the replay, and reports whether it has.
-func (req *Request) rehearse(status int, limited bool) bool {
+func (req *Request) rehearse(status int, live *request.State) bool {
 	tally, id := req.candidate.Tally, req.candidate.Record.ID
 	if tally.Touched(); req.recording == nil || req.env.Gateway.Table().Trial(id) == nil {
 		return false
+	}
+	if extra := live.PeekExtra(); extra != nil {
+		req.recording.failedOver = extra.FailedOver
 	}
 	rehearser := req.env.Gateway.Rehearser(id)
 	state := req.env.Queue.stateOf(id, req.env.Chains, rehearser)
 	c := &comparison{
 		replayer:  replayer{rehearser, state.policies, req.candidate},
 		recording: req.recording, live: req.live, next: req.next, table: req.env.Table,
-		status: status, limited: limited, state: state,
+		status: status, limited: live.Limited, state: state,
 	}
 	return req.env.Queue.add(func() {
 		defer tally.End()

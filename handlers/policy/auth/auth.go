@@ -32,9 +32,10 @@ type Auth struct {
 	// Admit requests without credentials as anonymous. Invalid credentials are still rejected. Default: false.
 	Optional bool `json:"optional,omitempty"`
 
-	env     *policy.Env
-	methods []alternative
-	traits  policy.Traits
+	env       *policy.Env
+	methods   []alternative
+	traits    policy.Traits
+	resources []*protectedResource
 }
 
 // method is a policy that can check a request without changing it.
@@ -111,6 +112,9 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 		if err := m.Provision(ctx); err != nil {
 			return resource.Invalid(m.field, "", "is invalid: %s", err)
 		}
+		if j, ok := m.method.(*JWT); ok && j.metadata != nil {
+			a.resources = mergeResource(a.resources, j.metadata)
+		}
 	}
 	return nil
 }
@@ -152,6 +156,11 @@ func (a *Auth) Lint(c policy.LintContext) (warnings []string) {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).Guards++
+	for _, p := range a.resources {
+		if p.requested(r) {
+			return p.serve(w, r)
+		}
+	}
 	var failures []error
 	for _, m := range a.methods {
 		admit, err := m.verify(r, next)

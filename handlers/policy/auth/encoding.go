@@ -33,9 +33,15 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 	}
 	splitClaims(&j.Claims, j.ClaimValues)
 	j.level = featureLevel(data, j.ClaimValues)
-	var given struct{ Leeway *caddy.Duration }
+	var given struct {
+		Leeway   *caddy.Duration
+		Resource json.RawMessage
+	}
 	if json.Unmarshal(data, &given) == nil && given.Leeway != nil {
 		j.Leeway = cmp.Or(j.Leeway, noLeeway)
+	}
+	if given.Resource != nil {
+		j.level = state.LevelTokens
 	}
 	return nil
 }

@@ -39,8 +39,13 @@ type JWT struct {
 	// a file. Default: the system's CAs.
 	CA string `json:"ca,omitempty"`
 
-	// Accepted audiences (`aud`); one match is enough. Default: any.
+	// Accepted audiences (`aud`); one match is enough. Default: resource if it is set, else any.
 	Audience policy.StringList `json:"audience,omitempty"`
+
+	// URL of the protected API, such as `https://api.example.com/mcp`, for OAuth discovery (RFC 9728). The policy serves
+	// the metadata at `/.well-known/oauth-protected-resource/mcp`, which the route must match, and names it in
+	// `WWW-Authenticate`.
+	Resource string `json:"resource,omitempty"`
 
 	// URL of the JSON Web Key Set. It is cached for ten minutes. A token with an unknown key triggers a refresh, at most
 	// every ten seconds.
@@ -79,7 +84,8 @@ type JWT struct {
 	shared   issuerRef
 	keys     jwt.Keys // nil if Secret is set
 	cache    *jwt.Cache
-	realm    *string // see [request.State.Realm]
+	metadata *protectedResource // nil without Resource
+	realm    *string            // see [request.State.Realm]
 }
 
 // JWTSpec describes the policy jwt.
@@ -115,6 +121,12 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	if err := cmp.Or(checkClaimHeaders(j.Headers), jwt.CheckTenants(j.Issuer, j.Tenants)); err != nil {
 		return err
 	}
+	if j.metadata, err = newProtectedResource(j); err != nil {
+		return err
+	}
+	if j.Resource != "" && len(j.Audience) == 0 {
+		j.Audience = policy.StringList{j.Resource}
+	}
 	j.cache = jwt.NewCache()
 	return j.provisionKeys()
 }
@@ -125,6 +137,9 @@ func (j *JWT) Cleanup() error { return j.shared.release() }
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).Guards++
+	if j.metadata.requested(r) {
+		return j.metadata.serve(w, r)
+	}
 	claims, err := j.check(r)
 	if err != nil {
 		return j.reject(w, err)
@@ -134,9 +149,9 @@ func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 }
 
 // reject sets the challenge for an error of check, and returns it with its status.
-func (*JWT) reject(w http.ResponseWriter, err error) error {
+func (j *JWT) reject(w http.ResponseWriter, err error) error {
 	if rejected, ok := errors.AsType[*bearerError](err); ok {
-		w.Header().Add("WWW-Authenticate", rejected.challenge())
+		w.Header().Add("WWW-Authenticate", j.metadata.challenge(rejected.challenge()))
 		return caddyhttp.Error(rejected.status, err)
 	}
 	return caddyhttp.Error(http.StatusServiceUnavailable, err)
@@ -236,6 +251,7 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 //	    tenants       <ids...>
 //	    ca            <pem>
 //	    audience      <names...>
+//	    resource      <url>
 //	    jwks          <url>
 //	    key           <pem>
 //	    shared_secret <secret>
@@ -252,6 +268,7 @@ func (j *JWT) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"ca":            options.String(d, &j.CA),
 		"issuer":        options.String(d, &j.Issuer),
 		"audience":      options.Strings(d, &j.Audience),
+		"resource":      options.String(d, &j.Resource),
 		"jwks":          options.String(d, &j.JWKS),
 		"key":           options.String(d, &j.Key),
 		"shared_secret": options.String(d, &j.SharedSecret),

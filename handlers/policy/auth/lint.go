@@ -30,16 +30,19 @@ func (f *findings) addIf(condition bool, format string, args ...any) {
 const discoveryPath = "/.well-known/openid-configuration"
 
 // Lint implements [policy.Linter].
-func (j *JWT) Lint(policy.LintContext) []string {
+func (j *JWT) Lint(c policy.LintContext) []string {
 	f := findings{site: j.env == nil || j.env.Site}
 	f.issuer(j.Issuer, j.Tenants)
 	f.claims(j.Claims, j.ClaimValues)
 	f.headers(j.Headers)
-	f.addIf(j.Audience != nil && len(j.Audience) == 0, "accepts any audience, because audience is an empty list: add entries, or remove it")
-	f.addIf(j.Audience == nil && len(j.Claims)+len(j.ClaimValues) == 0 && (jwt.IsGoogle(j.Issuer) || isMultiTenant(j.Issuer)),
+	f.addIf(j.Resource == "" && j.Audience != nil && len(j.Audience) == 0, "accepts any audience, because audience is an empty list: add entries, or remove it")
+	f.addIf(j.Resource == "" && j.Audience == nil && len(j.Claims)+len(j.ClaimValues) == 0 && (jwt.IsGoogle(j.Issuer) || isMultiTenant(j.Issuer)),
 		"accepts tokens that %s issued for any application: set audience", j.Issuer)
 	for _, audience := range j.Audience {
 		f.addIf(audience == "" || strings.ContainsAny(audience, ",* "), "compares the audience with %q literally: for several audiences, write a list", audience)
+	}
+	if p, _ := newProtectedResource(j); p != nil && c.Routed != nil { // Provision reports the error
+		f.addIf(!c.Routed(p.path), "cannot serve the metadata of resource, because no route has the path %s: add it to this route", p.path)
 	}
 	f.literal("audience", j.Audience...)
 	f.literal("jwks", j.JWKS)

@@ -59,9 +59,12 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 			l.level = state.LevelAccess
 		}
 	}
-	var given struct{ Name, Timezone json.RawMessage } // an older node rejects them even if they are empty
+	var given struct{ Name, Timezone, Count json.RawMessage } // an older node rejects them even if they are empty
 	if json.Unmarshal(data, &given) == nil && (given.Name != nil || given.Timezone != nil || l.Period != "") {
 		l.level = state.LevelQuotas
+	}
+	if given.Count != nil {
+		l.level = state.LevelTokens
 	}
 	return nil
 }

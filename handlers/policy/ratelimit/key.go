@@ -94,7 +94,7 @@ func unmap(address string) string {
 func (l *RateLimit) key(at place, who client) ratelimit.Key {
 	switch {
 	case l.Name != "":
-		return ratelimit.NewKey("named", at.namespace(), l.Name, l.window, who.kind, who.id)
+		return ratelimit.NewKey("named", at.namespace(), l.Name, l.measure, who.kind, who.id)
 	case at.owner.Kind == "":
 		return l.positionKey(at.step, who)
 	}
@@ -107,7 +107,9 @@ func (l *RateLimit) positionKey(step string, who client) ratelimit.Key {
 }
 
 // hasPosition reports whether the previous release can run the limit as a step.
-func (l *RateLimit) hasPosition() bool { return !l.env.Site && l.Name == "" && l.Period == "" }
+func (l *RateLimit) hasPosition() bool {
+	return !l.env.Site && l.Name == "" && l.Period == "" && !l.countsTokens()
+}
 
 // byPosition reports whether requests must be counted where nodes of the previous release look for them.
 func (l *RateLimit) byPosition() bool { return l.hasPosition() && l.env.Limiter.Mixed() }

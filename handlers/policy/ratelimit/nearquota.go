@@ -56,7 +56,7 @@ func (all Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
 		who, _ := u.consumer(consumer)
 		rule := u.ruleOf(consumer.Plan)
 		claim, _ := u.claim(u.place, who, rule)
-		claim.Mode = ratelimit.Peek
+		claim.Mode = u.peekMode()
 		if used := u.env.Limiter.Decide(&claim).Used; used == 0 || float64(used) < nearShare*float64(rule.Limit()) {
 			continue
 		}

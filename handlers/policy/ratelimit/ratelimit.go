@@ -21,7 +21,7 @@ import (
 // RateLimit limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The
 // `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets.
 type RateLimit struct {
-	// Number of requests allowed per window. Required.
+	// Number of requests or tokens allowed per window. Required.
 	Limit int `json:"limit,omitempty"`
 
 	// A duration from 1s to 31d for a sliding window, or `day`, `week` or `month` for a calendar period. Required.
@@ -49,13 +49,17 @@ type RateLimit struct {
 	// the resource, `window`, `by` and `when`.
 	Name string `json:"name,omitempty"`
 
+	// What to count: `requests`, or the `tokens` that the policy llm reports. Default: requests.
+	Count string `json:"count,omitempty"`
+
 	// From decoding.
 	level     int
 	warnings  []string
 	windowErr error
 
 	env         *policy.Env
-	window      string // in keys and messages
+	window      string // in messages
+	measure     string // in keys: the window, and the unit unless that is requests
 	id          string // the options that identify counters
 	calendar    *ratelimit.Calendar
 	pool        ratelimit.Pool // of the counters for values of By
@@ -102,7 +106,7 @@ func (l *RateLimit) prepare() (err error) {
 	if !validName.MatchString(l.Name) {
 		return policy.OptionError("name", "must have at most 64 letters, digits, dots, hyphens and underscores")
 	}
-	if err := l.prepareWindow(); err != nil {
+	if err := cmp.Or(l.checkCount(), l.prepareWindow()); err != nil {
 		return err
 	}
 	if err := l.prepareKey(); err != nil {
@@ -154,7 +158,10 @@ func (l *RateLimit) prepareKey() error {
 	if err := options.CheckPlaceholders(l.By); !l.env.Site && err != nil {
 		return fmt.Errorf("by: %w", err)
 	}
-	l.id = l.window + " " + l.By
+	if l.measure = l.window; l.countsTokens() {
+		l.measure += "/" + tokens
+	}
+	l.id = l.measure + " " + l.By
 	if l.env.Site {
 		l.id = fmt.Sprint(l.id, l.Limit, l.Burst, l.Plans)
 	}
@@ -168,22 +175,28 @@ func (l *RateLimit) prepareKey() error {
 }
 
 func (l *RateLimit) rule(field string, limit int) (r limitRule, err error) {
-	if limit < 1 || limit > ratelimit.MaxLimit {
-		return r, fmt.Errorf("%s must be from 1 to %d, not %d", field, ratelimit.MaxLimit, limit)
+	most, unit := ratelimit.MaxLimit, ""
+	if l.countsTokens() {
+		if unit = `;qu="tokens"`; l.calendar != nil {
+			most = ratelimit.MaxBudget
+		}
+	}
+	if limit < 1 || limit > most {
+		return r, fmt.Errorf("%s must be from 1 to %d, not %d", field, most, limit)
 	}
 	if l.calendar != nil {
 		r.Rule, r.name = l.calendar.Rule(limit), fmt.Sprintf(`"%d/%s"`, limit, l.Period)
-		r.policy = fmt.Sprintf("%s;q=%d;w=", r.name, limit)
+		r.policy = fmt.Sprintf("%s;q=%d%s;w=", r.name, limit, unit)
 		return r, nil
 	}
 	window := time.Duration(l.Window)
 	r.Rule, r.name = ratelimit.NewRule(limit, l.Burst, window), fmt.Sprintf(`"%d/%ss"`, limit, seconds(window))
-	r.policy = fmt.Sprintf("%s;q=%d;w=%s", r.name, limit, seconds(window))
+	r.policy = fmt.Sprintf("%s;q=%d%s;w=%s", r.name, limit, unit, seconds(window))
 	return r, nil
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (l *RateLimit) AdjustTraits(t *policy.Traits) {
 	t.NeedsIdentity = len(l.Plans) > 0 || strings.Contains(l.By, "{http.auth.user.")
-	t.Level = max(t.Level, l.level)
+	t.Level, t.NeedsUsage = max(t.Level, l.level), l.countsTokens()
 }

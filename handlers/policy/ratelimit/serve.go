@@ -1,7 +1,6 @@
 package ratelimit
 
 import (
-	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -10,12 +9,16 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if l.countsTokens() {
+		return l.serveTokens(w, r, next)
+	}
 	ctx, state := r.Context(), request.StateOf(r)
 	at, who, rule := l.read(r)
 	claim, key := l.claim(at, who, rule)
@@ -28,16 +31,11 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		}
 		d = rehearsal.Decide(ctx, l.env.Limiter, &claim)
 	}
-	header, quota := w.Header(), rule.policy
-	if l.calendar != nil {
-		quota += seconds(l.calendar.Length())
-	}
-	item, remaining := len(header["Ratelimit"]), rule.remaining(d)
-	header["Ratelimit-Policy"] = append(header["Ratelimit-Policy"], quota)
-	header["Ratelimit"] = append(header["Ratelimit"], remaining)
+	header := w.Header()
+	item := len(header["Ratelimit"])
+	remaining := l.announce(header, rule, d)
 	if state.Limited = !d.Pass; state.Limited {
-		header["Retry-After"] = []string{seconds(d.More)}
-		return caddyhttp.Error(http.StatusTooManyRequests, fmt.Errorf("%s has reached the limit of %d requests in %s", who.kind, rule.Limit(), l.span()))
+		return policy.Reject(http.StatusTooManyRequests, "%s has reached the limit of %d requests in %s", who.kind, rule.Limit(), l.span())
 	}
 
 	earlier := state.Counted
@@ -52,6 +50,20 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		}
 	}
 	return err
+}
+
+// announce adds the headers for a decision, and returns its item of RateLimit.
+func (l *RateLimit) announce(header http.Header, rule limitRule, d ratelimit.Decision) string {
+	quota, remaining := rule.policy, rule.remaining(d)
+	if l.calendar != nil {
+		quota += seconds(l.calendar.Length())
+	}
+	header["Ratelimit-Policy"] = append(header["Ratelimit-Policy"], quota)
+	header["Ratelimit"] = append(header["Ratelimit"], remaining)
+	if !d.Pass {
+		header["Retry-After"] = []string{seconds(d.More)}
+	}
+	return remaining
 }
 
 // decideAgain decides about a request that an earlier step has counted on the same counter.
@@ -76,7 +88,7 @@ func (l *RateLimit) decideAgain(r *http.Request, claim *ratelimit.Claim, at plac
 // RetryAfter implements [policy.Throttler].
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	claim, key := l.claim(l.read(r))
-	if claim.Mode = ratelimit.Peek; request.StateOf(r).Counted.Has(key) && !l.byPosition() {
+	if claim.Mode = l.peekMode(); request.StateOf(r).Counted.Has(key) && !l.byPosition() {
 		claim.Mode = ratelimit.Counted
 	}
 	if d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim); !d.Pass {

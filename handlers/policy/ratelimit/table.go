@@ -78,7 +78,7 @@ func Usage(limiter *ratelimit.Limiter, table *gateway.Table, consumer *resource.
 		claim, key := u.claim(u.place, who, rule)
 		id := row{key, rule.Limit(), u.Timezone}
 		if rows[id] == nil {
-			claim.Mode = ratelimit.Peek
+			claim.Mode = u.peekMode()
 			if !u.afterKeyAuth && limiter.Decide(&claim).Used == 0 {
 				continue // unless a site authenticates, it counts addresses or the users of tokens
 			}
@@ -117,6 +117,9 @@ func (u use) quota(claim ratelimit.Claim) *ratelimit.Quota {
 	}
 	d := u.env.Limiter.Decide(&claim)
 	q := &ratelimit.Quota{Name: u.Name, Window: u.window, Timezone: u.Timezone, Limit: limit, Used: d.Used, Remaining: max(int64(limit)-d.Used, 0)}
+	if u.countsTokens() {
+		q.Count = tokens
+	}
 	if u.Name == "" {
 		q.When = u.when
 	}

@@ -13,7 +13,7 @@ func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) r
 	if r == nil {
 		return l.Decide(claim)
 	}
-	if claim.Mode == ratelimit.Count {
+	if claim.Mode == ratelimit.Count || claim.Mode == ratelimit.Below {
 		r.counted(claim.Key)
 	}
 	r.mu.Lock()

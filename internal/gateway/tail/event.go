@@ -42,10 +42,21 @@ type Event struct {
 	Client string `json:"client,omitempty"`
 	// Canary is the ID of the canary that has served the request.
 	Canary string `json:"canary,omitempty"`
+	// Usage is set for requests to language models.
+	Usage *Usage `json:"usage,omitempty"`
 
 	// Level and Message are those of a line.
 	Level   string `json:"level,omitempty"`
 	Message string `json:"message,omitempty"`
+}
+
+// Usage is the tokens of a request. Input includes Cached.
+type Usage struct {
+	Model     string `json:"model"`
+	Input     int    `json:"input"`
+	Cached    int    `json:"cached"`
+	Output    int    `json:"output"`
+	Estimated bool   `json:"estimated,omitempty"`
 }
 
 // End is when the request ended.

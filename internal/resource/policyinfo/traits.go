@@ -29,6 +29,8 @@ type Traits struct {
 	IdentityHeaders []string
 	// Caches is true if the step serves stored responses.
 	Caches bool
+	// ReportsUsage is true if the step counts tokens, and NeedsUsage if it requires such a step on its routes.
+	ReportsUsage, NeedsUsage bool
 	// Level is the feature level that all nodes need for these options, or 0 if the first level with policies is enough.
 	Level int
 }

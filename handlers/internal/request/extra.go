@@ -1,0 +1,84 @@
+package request
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"go.uber.org/zap/zapcore"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+)
+
+// Extra is the state that few requests need: token counts, failover and error formats.
+type Extra struct {
+	// Budgets are the counters to which Usage is charged.
+	Budgets []ratelimit.Claim
+	Usage   *tail.Usage
+
+	// Service replaces that of the route, unless it is "". RetryOn is set from the service that gets the request.
+	Service    string
+	RetryOn    []int
+	FailedOver bool
+
+	// WriteError writes the error responses of the policy ErrorPolicy. It may be nil.
+	WriteError  func(w http.ResponseWriter, r *http.Request, status int, message string)
+	ErrorPolicy string
+}
+
+// Extra returns the extra state, and creates it if necessary.
+func (s *State) Extra() *Extra {
+	if f := s.ensureFields(); f.extra == nil {
+		f.extra = new(Extra)
+	}
+	return s.fields.extra
+}
+
+// PeekExtra returns the extra state, or nil.
+func (s *State) PeekExtra() *Extra {
+	if s.fields == nil {
+		return nil
+	}
+	return s.fields.extra
+}
+
+// Detour returns the match to serve: m, or the result of via if a policy has chosen another service.
+func (s *State) Detour(ctx context.Context, via func(context.Context, gateway.Match, string) (gateway.Match, error), m gateway.Match) (_ gateway.Match, err error) {
+	if extra := s.PeekExtra(); extra != nil {
+		if extra.Service != "" {
+			m, err = via(ctx, m, extra.Service)
+		}
+		extra.RetryOn = m.RetryOn()
+	}
+	return m, err
+}
+
+// AddBudget adds a counter to Budgets, unless it is there.
+func (e *Extra) AddBudget(claim ratelimit.Claim) {
+	if !slices.ContainsFunc(e.Budgets, func(other ratelimit.Claim) bool { return other.Key == claim.Key }) {
+		e.Budgets = append(e.Budgets, claim)
+	}
+}
+
+// usage returns the Usage of e, which may be nil.
+func (e *Extra) usage() *tail.Usage {
+	if e == nil {
+		return nil
+	}
+	return e.Usage
+}
+
+func logUsage(enc zapcore.ObjectEncoder, u *tail.Usage) {
+	if u == nil {
+		return
+	}
+	enc.AddString("model", u.Model)
+	enc.AddInt("input_tokens", u.Input)
+	enc.AddInt("cached_tokens", u.Cached)
+	enc.AddInt("output_tokens", u.Output)
+	if u.Estimated {
+		enc.AddBool("estimated", true)
+	}
+}

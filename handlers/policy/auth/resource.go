@@ -1,0 +1,93 @@
+package auth
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+)
+
+// protectedResource is the metadata of RFC 9728, with which OAuth clients such as those of MCP find the issuer.
+type protectedResource struct {
+	Resource string   `json:"resource"`
+	Issuers  []string `json:"authorization_servers"`
+	Methods  []string `json:"bearer_methods_supported"`
+	Scopes   []string `json:"scopes_supported,omitempty"`
+
+	path, url string // of the metadata
+}
+
+const metadataPrefix = "/.well-known/oauth-protected-resource"
+
+// newProtectedResource returns the metadata of j, or nil if it has no resource.
+func newProtectedResource(j *JWT) (*protectedResource, error) {
+	if j.Resource == "" {
+		return nil, nil
+	}
+	u, err := url.Parse(j.Resource)
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || strings.ContainsAny(j.Resource, "?#{*\"\\ ") {
+		return nil, policy.OptionError("resource", "must be the URL that clients use, without a query or fragment, such as https://api.example.com/mcp")
+	}
+	if j.Issuer == "" {
+		return nil, policy.OptionError("resource", "needs issuer, where clients get their tokens")
+	}
+	p := &protectedResource{Resource: j.Resource, Issuers: []string{j.Issuer}, Methods: []string{"header"}}
+	p.Scopes = strings.Fields(j.Claims["scope"] + " " + j.Claims["scp"])
+	p.path, p.url = metadataPrefix+u.Path, u.Scheme+"://"+u.Host+metadataPrefix+u.EscapedPath()
+	p.path, p.url = strings.TrimSuffix(p.path, "/"), strings.TrimSuffix(p.url, "/")
+	return p, nil
+}
+
+// requested reports whether r asks for the metadata. p may be nil.
+func (p *protectedResource) requested(r *http.Request) bool {
+	return p != nil && strings.TrimSuffix(r.URL.Path, "/") == p.path
+}
+
+// serve responds with the metadata, which is public.
+func (p *protectedResource) serve(w http.ResponseWriter, r *http.Request) error {
+	h := w.Header()
+	if h["Access-Control-Allow-Origin"] == nil {
+		h.Set("Access-Control-Allow-Origin", "*")
+	}
+	switch r.Method {
+	case http.MethodGet, http.MethodHead:
+		h.Set("Content-Type", "application/json")
+		return json.NewEncoder(w).Encode(p)
+	case http.MethodOptions: // browsers ask before they send MCP-Protocol-Version
+		h.Set("Access-Control-Allow-Headers", "*")
+		w.WriteHeader(http.StatusNoContent)
+		return nil
+	}
+	h.Set("Allow", "GET, HEAD, OPTIONS")
+	return policy.Reject(http.StatusMethodNotAllowed, "The metadata of a protected resource can only be read.")
+}
+
+// challenge adds the parameters that lead a client to the metadata. p may be nil.
+func (p *protectedResource) challenge(bearer string) string {
+	if p == nil {
+		return bearer
+	}
+	if bearer != "Bearer" {
+		bearer += ","
+	}
+	bearer += ` resource_metadata="` + p.url + `"`
+	if len(p.Scopes) > 0 {
+		bearer += `, scope="` + quotable.Replace(strings.Join(p.Scopes, " ")) + `"`
+	}
+	return bearer
+}
+
+// mergeResource adds the metadata of a method of auth to a list. Methods with the same resource list all their issuers.
+func mergeResource(all []*protectedResource, p *protectedResource) []*protectedResource {
+	i := slices.IndexFunc(all, func(other *protectedResource) bool { return other.path == p.path })
+	if i < 0 {
+		return append(all, new(*p))
+	}
+	if !slices.Contains(all[i].Issuers, p.Issuers[0]) {
+		all[i].Issuers = append(slices.Clip(all[i].Issuers), p.Issuers[0])
+	}
+	return all
+}

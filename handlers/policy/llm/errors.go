@@ -1,0 +1,53 @@
+package llm
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"strconv"
+)
+
+// longestRetry is the longest Retry-After, in seconds, that the providers' SDKs should wait for. They would wait for any.
+const longestRetry = 60
+
+// errorKind is what the providers call an error.
+type errorKind struct{ anthropicType, openAIType, openAICode string }
+
+const invalidRequest = "invalid_request_error"
+
+var errorKinds = map[int]errorKind{
+	http.StatusUnauthorized:          {"authentication_error", invalidRequest, "invalid_api_key"},
+	http.StatusForbidden:             {"permission_error", invalidRequest, ""},
+	http.StatusNotFound:              {"not_found_error", invalidRequest, "model_not_found"},
+	http.StatusRequestEntityTooLarge: {"request_too_large", invalidRequest, ""},
+	http.StatusTooManyRequests:       {"rate_limit_error", "rate_limit_error", "rate_limit_exceeded"},
+	http.StatusGatewayTimeout:        {"timeout_error", "server_error", ""},
+}
+
+// WriteError implements [policy.ErrorWriter].
+func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, message string) {
+	kind := errorKind{invalidRequest, invalidRequest, ""}
+	if status >= http.StatusInternalServerError {
+		kind = errorKind{"api_error", "server_error", ""}
+	}
+	kind = cmp.Or(errorKinds[status], kind)
+	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > longestRetry {
+		w.Header().Set("X-Should-Retry", "false")
+		if status == http.StatusTooManyRequests {
+			kind.openAIType, kind.openAICode = "insufficient_quota", "insufficient_quota"
+		}
+	}
+	var body map[string]any
+	if isAnthropic(r) {
+		body = map[string]any{"type": "error", "error": map[string]any{"type": kind.anthropicType, "message": message}}
+	} else {
+		detail := map[string]any{"message": message, "type": kind.openAIType, "param": nil, "code": nil}
+		if kind.openAICode != "" {
+			detail["code"] = kind.openAICode
+		}
+		body = map[string]any{"error": detail}
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) //nolint:errchkjson // the client has left
+}

@@ -1,0 +1,141 @@
+package llm
+
+import (
+	"compress/gzip"
+	"errors"
+	"io"
+	"iter"
+	"net/http"
+	"strings"
+)
+
+// statusClientClosed is what Caddy's reverse proxy writes after the client has left.
+const statusClientClosed = 499
+
+// meter reads the token counts of a response while it passes to the client.
+type meter struct {
+	http.ResponseWriter
+	call   *call
+	counts counts
+
+	status  int
+	size    int            // of the body
+	reader  io.WriteCloser // of the body; nil unless the status is 2xx
+	filters bool           // whether reader writes to the client, instead of getting a copy
+}
+
+// WriteHeader implements [http.ResponseWriter].
+func (m *meter) WriteHeader(status int) {
+	if m.status == 0 && status >= http.StatusOK {
+		m.call.body.Store(nil)
+		if m.status = status; status < http.StatusMultipleChoices {
+			m.begin(m.Header())
+		}
+	}
+	m.ResponseWriter.WriteHeader(status)
+}
+
+// begin chooses the reader of the body.
+func (m *meter) begin(h http.Header) {
+	encoding := strings.ToLower(h.Get("Content-Encoding"))
+	gzipped := encoding == "gzip" || encoding == "x-gzip"
+	media, _, _ := strings.Cut(h.Get("Content-Type"), ";")
+	if !strings.EqualFold(strings.TrimSpace(media), "text/event-stream") || !gzipped && encoding != "" && encoding != "identity" {
+		m.reader = &objectReader{counts: &m.counts} // which estimates what it cannot parse
+	} else if m.filters = m.call.hideUsage; m.filters {
+		h.Del("Content-Length")
+		h.Del("Content-Encoding")
+		m.reader = &eventReader{counts: &m.counts, client: m.ResponseWriter}
+	} else {
+		m.reader = &eventReader{counts: &m.counts}
+	}
+	if gzipped {
+		m.reader = newInflater(m.reader)
+	}
+}
+
+// Write implements [http.ResponseWriter].
+func (m *meter) Write(p []byte) (int, error) {
+	if m.status == 0 {
+		m.WriteHeader(http.StatusOK)
+	}
+	if m.size += len(p); m.filters {
+		return m.reader.Write(p)
+	}
+	if m.reader != nil {
+		_, _ = m.reader.Write(p) // a body that cannot be read is estimated
+	}
+	return m.ResponseWriter.Write(p)
+}
+
+// FlushError supports [http.ResponseController].
+func (m *meter) FlushError() error {
+	if m.status == 0 {
+		m.WriteHeader(http.StatusOK)
+	}
+	return http.NewResponseController(m.ResponseWriter).Flush()
+}
+
+// Unwrap supports [http.ResponseController].
+func (m *meter) Unwrap() http.ResponseWriter { return m.ResponseWriter }
+
+func (m *meter) responded() bool { return m.status != 0 && m.status != statusClientClosed }
+
+// end reads the rest of the body, and reports whether the response was successful.
+func (m *meter) end() bool {
+	if m.reader == nil {
+		return false
+	}
+	_ = m.reader.Close() // the client has left
+	if z, ok := m.reader.(*inflater); ok && errors.Is(z.err, gzip.ErrHeader) {
+		m.counts.estimate = max(m.counts.estimate, tokens(m.size))
+	}
+	return true
+}
+
+// inflater decompresses gzip. The decompressor reads its input, so it runs as a coroutine that each Write resumes.
+type inflater struct {
+	to     io.WriteCloser
+	input  []byte
+	wait   func(struct{}) bool
+	resume func() (struct{}, bool)
+	stop   func()
+	err    error
+}
+
+func newInflater(to io.WriteCloser) *inflater {
+	z := &inflater{to: to}
+	z.resume, z.stop = iter.Pull(func(wait func(struct{}) bool) {
+		z.wait = wait
+		var plain io.Reader
+		if plain, z.err = gzip.NewReader(z); z.err == nil {
+			_, z.err = io.CopyBuffer(to, plain, make([]byte, 4<<10))
+		}
+	})
+	return z
+}
+
+// Read implements [io.Reader] for the decompressor.
+func (z *inflater) Read(p []byte) (int, error) {
+	for len(z.input) == 0 {
+		if !z.wait(struct{}{}) {
+			return 0, io.EOF
+		}
+	}
+	n := copy(p, z.input)
+	z.input = z.input[n:]
+	return n, nil
+}
+
+// Write implements [io.Writer].
+func (z *inflater) Write(p []byte) (int, error) {
+	z.input = p
+	z.resume()
+	return len(p), z.err
+}
+
+// Close implements [io.Closer].
+func (z *inflater) Close() error {
+	z.stop()
+	return z.to.Close()
+}

@@ -1,0 +1,220 @@
+package llm
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/tests/llmtest"
+)
+
+const (
+	eventStream = "text/event-stream"
+	plainJSON   = "application/json"
+)
+
+// response is a successful one of a provider.
+type response struct {
+	media, encoding string
+	body            []byte
+}
+
+// pass sends the parts of a body through a meter, for a request whose input is estimated at 7 tokens.
+func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.ResponseRecorder, _ policy.Usage) {
+	client = httptest.NewRecorder()
+	m := &meter{ResponseWriter: client, call: &call{hideUsage: hideUsage, estimate: 7}}
+	m.Header().Set("Content-Type", r.media)
+	m.Header().Set("Content-Encoding", r.encoding)
+	m.WriteHeader(http.StatusOK)
+	for _, part := range parts {
+		buffer := bytes.Clone(part)
+		_, _ = m.Write(buffer)
+		clear(buffer) // a proxy reuses it
+	}
+	m.end()
+	return client, m.counts.usage(m.call)
+}
+
+func (r response) replace(old, with string) response {
+	r.body = bytes.ReplaceAll(r.body, []byte(old), []byte(with))
+	return r
+}
+
+func (r response) gzipped() response {
+	var out bytes.Buffer
+	z := gzip.NewWriter(&out)
+	_, _ = z.Write(r.body)
+	_ = z.Close()
+	return response{r.media, "gzip", out.Bytes()}
+}
+
+// generate returns a response of the mock with a tool call, and the tokens that it reports.
+func generate(t testing.TB, path string, stream bool, words int) (response, policy.Usage) {
+	provider, w := llmtest.New(t, "mock"), httptest.NewRecorder()
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, strings.NewReader(fmt.Sprintf(
+		`{"model":"m","stream":%t,"stream_options":{"include_usage":true},"tools":[{"usage":{"input_tokens":9999}}]}`, stream)))
+	r.Header.Set("X-Api-Key", "mock-key")
+	r.Header.Set(llmtest.Header, fmt.Sprint("words=", words))
+	provider.ServeHTTP(w, r)
+	reported := provider.Reported("m")
+	return response{media: w.Header().Get("Content-Type"), body: w.Body.Bytes()}, policy.Usage{Input: reported.Input, Cached: reported.Cached, Output: reported.Output}
+}
+
+// TestSplitAtAnyByte: the count is the provider's and the client gets the same bytes, wherever a response is split.
+func TestSplitAtAnyByte(t *testing.T) {
+	for _, path := range []string{"/v1/chat/completions", "/v1/responses", "/v1/messages", "/v1/embeddings"} {
+		for _, stream := range []bool{false, true} {
+			plain, want := generate(t, path, stream, 1)
+			for name, r := range map[string]response{
+				"plain": plain, "gzip": plain.gzipped(), "CRLF": plain.replace("\n", "\r\n"), "spaces": plain.replace(`"usage":`, `"usage" : `),
+			} {
+				check := func(parts ...[]byte) {
+					if client, got := r.pass(false, parts...); got != want || !bytes.Equal(client.Body.Bytes(), r.body) {
+						t.Fatalf("%s, stream %t, %s, split after %d: %+v, want %+v; the client got\n%s", path, stream, name, len(parts[0]), got, want, client.Body)
+					}
+				}
+				for at := range r.body {
+					check(r.body[:at], r.body[at:])
+				}
+				check(slices.Collect(slices.Chunk(r.body, 1))...)
+			}
+		}
+	}
+}
+
+// TestHiddenUsage: a client that did not ask for usage gets all other events, each as soon as it is complete.
+func TestHiddenUsage(t *testing.T) {
+	plain, want := generate(t, "/v1/chat/completions", true, 1)
+	for _, end := range []string{"\n", "\r\n"} {
+		r := plain.replace("\n", end)
+		events := strings.SplitAfter(string(r.body), end+end)
+		visible := slices.DeleteFunc(slices.Clone(events), func(e string) bool { return strings.Contains(e, `"choices":[]`) })
+		if len(visible) != len(events)-1 {
+			t.Fatal("the mock has sent no usage chunk")
+		}
+		for _, r := range []response{r, r.gzipped()} {
+			for at := range r.body {
+				client, got := r.pass(true, r.body[:at], r.body[at:])
+				if got != want || client.Body.String() != strings.Join(visible, "") || client.Header().Get("Content-Encoding") != "" {
+					t.Fatalf("%q, split after %d: %+v, want %+v; the client got\n%s", r.encoding, at, got, want, client.Body)
+				}
+			}
+		}
+		for _, encoding := range []string{"", "gzip"} {
+			client := httptest.NewRecorder()
+			m := &meter{ResponseWriter: client, call: &call{hideUsage: true}}
+			m.Header().Set("Content-Type", eventStream)
+			m.Header().Set("Content-Encoding", encoding)
+			z := gzip.NewWriter(m)
+			for _, event := range visible {
+				if encoding == "" {
+					_, _ = io.WriteString(m, event)
+				} else if _, err := io.WriteString(z, event); err != nil || z.Flush() != nil {
+					t.Fatal(err)
+				}
+				if !strings.HasSuffix(client.Body.String(), event) {
+					t.Fatalf("%q: this event waits for the next: %s", encoding, event)
+				}
+			}
+			m.end()
+		}
+	}
+}
+
+func TestUnusualResponses(t *testing.T) {
+	stream := func(body string) response { return response{media: eventStream, body: []byte(body)} }
+	object := func(body string) response { return response{media: plainJSON, body: []byte(body)} }
+	estimated := func(output int) policy.Usage { return policy.Usage{Input: 7, Output: output, Estimated: true} }
+	const text = `data: {"choices":[{"delta":{"content":"12345678"}}],"usage":null}` + "\n\n"
+	for name, tt := range map[string]struct {
+		response
+		want policy.Usage
+	}{
+		"HTML":                 {response{media: "text/html", body: []byte("<p>hello</p>")}, estimated(3)},
+		"no usage":             {object(`{"a":{"usage":{"prompt_tokens":1}}}`), estimated(9)},
+		"empty usage":          {object(`{"usage":{}}`), estimated(3)},
+		"not numbers":          {object(`{"usage":{"prompt_tokens":"1","total_tokens":-1}}`), estimated(13)},
+		"truncated":            {object(`{"usage":{"prompt_tokens":1`), estimated(7)},
+		"unknown encoding":     {response{eventStream, "br", []byte("12345678")}, estimated(2)},
+		"invalid gzip":         {response{plainJSON, "gzip", []byte("this is not gzip")}, estimated(4)},
+		"huge count":           {object(`{"usage":{"prompt_tokens":1e300}}`), policy.Usage{Input: policy.MaxUsage}},
+		"reasoning in total":   {object(`{"usage":{"prompt_tokens":1,"completion_tokens":2,"total_tokens":9}}`), policy.Usage{Input: 1, Output: 8}},
+		"both forms of cached": {object(`{"usage":{"prompt_tokens":9,"prompt_tokens_details":{"cached_tokens":5},"cache_read_input_tokens":5}}`), policy.Usage{Input: 9, Cached: 5}},
+		"aborted chat":         {stream(text + text + `data: {"choi`), estimated(4)},
+		"aborted response":     {stream(`data: {"type":"response.output_text.delta","delta":"1234\"678","logprobs":[]}` + "\n\n"), estimated(3)},
+		"aborted message": {stream(`data: {"message":{"usage":{"input_tokens":3,"cache_read_input_tokens":2,"output_tokens":1}}}` + "\n\n" +
+			`data: {"type":"content_block_delta","delta":{"type":"text_delta","text":"12345678"}}` + "\n\n"), policy.Usage{Input: 5, Cached: 2, Output: 2, Estimated: true}},
+		"usage beside choices": {stream(`data: {"choices":[{"delta":{}}],"usage":{"prompt_tokens":1,"completion_tokens":2}}`), policy.Usage{Input: 1, Output: 2}},
+		"several data lines":   {stream(": comment\ndata:{\"usage\":\ndata: {\"prompt_tokens\":1}}\n\n"), policy.Usage{Input: 1}},
+		"usage in the text":    {stream(`data: {"choices":[{"delta":{"content":"\"usage\":{\"prompt_tokens\":1}"}}]}` + "\n\n"), estimated(8)},
+		"not events":           {stream("\x00\xff\r\r\ndata: ]]\"usage\":"), estimated(0)},
+	} {
+		for _, hide := range []bool{false, true} {
+			if client, got := tt.pass(hide, tt.body); got != tt.want || !bytes.Equal(client.Body.Bytes(), tt.body) {
+				t.Errorf("%s, hide %t: %+v, want %+v; the client got %q", name, hide, got, tt.want, client.Body)
+			}
+		}
+	}
+}
+
+// TestLargeResponses: neither an endless event nor a large object is kept in memory.
+func TestLargeResponses(t *testing.T) {
+	filler := bytes.Repeat([]byte("0"), 1<<20)
+	object := &objectReader{counts: new(counts)}
+	_, _ = io.WriteString(object, `{"usage":{"prompt_tokens":1},"data":`)
+	_, _ = object.Write(filler)
+	if cap(object.member) > 1<<10 || object.counts.input != 1 {
+		t.Errorf("the reader of an object keeps %d bytes, and has counted %+v", cap(object.member), object.counts)
+	}
+	var client bytes.Buffer
+	events := &eventReader{counts: new(counts), client: &client}
+	for range maxEvent/len(filler) + 1 {
+		_, _ = events.Write(filler)
+	}
+	if cap(events.partial) > keptBuffer || client.Len() != maxEvent+len(filler) {
+		t.Errorf("the reader of events keeps %d bytes, and has sent %d", cap(events.partial), client.Len())
+	}
+}
+
+func FuzzMeter(f *testing.F) {
+	for _, path := range []string{"/v1/chat/completions", "/v1/responses", "/v1/messages"} {
+		for _, stream := range []bool{false, true} {
+			r, _ := generate(f, path, stream, 1)
+			f.Add(r.body, uint(100), stream, stream)
+		}
+	}
+	f.Fuzz(func(t *testing.T, body []byte, at uint, stream, hide bool) {
+		r := response{media: plainJSON, body: body}
+		if at %= uint(len(body) + 1); stream {
+			r.media = eventStream
+		}
+		whole, want := r.pass(hide, body)
+		split, got := r.pass(hide, body[:at], body[at:])
+		if got != want || got.Input < 0 || got.Output < 0 || whole.Body.String() != split.Body.String() {
+			t.Fatalf("split after %d: %+v and %q, want %+v and %q", at, got, split.Body, want, whole.Body)
+		}
+		if (!hide || !bytes.Contains(body, []byte(`usage"`))) && !bytes.Equal(whole.Body.Bytes(), body) {
+			t.Fatalf("the client got %q", whole.Body)
+		}
+	})
+}
+
+// BenchmarkEvents reads a stream of 1,000 events.
+func BenchmarkEvents(b *testing.B) {
+	r, _ := generate(b, "/v1/chat/completions", true, 1000)
+	events := bytes.SplitAfter(r.body, []byte("\n\n"))
+	b.ReportAllocs()
+	for b.Loop() {
+		reader := &eventReader{counts: new(counts), client: io.Discard}
+		for _, event := range events {
+			_, _ = reader.Write(event)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package llm
+
+import (
+	"bytes"
+
+	"github.com/tidwall/gjson"
+)
+
+// maxMember is the size of the largest usage member that is parsed.
+const maxMember = 64 << 10
+
+// objectReader reads the member usage of a JSON object in constant memory. Embeddings can have hundreds of megabytes.
+type objectReader struct {
+	counts            *counts
+	size, depth       int
+	inString, escaped bool
+	member            []byte // the start of the current member of the outer object
+	ended             bool
+}
+
+// Write implements [io.Writer].
+func (o *objectReader) Write(p []byte) (int, error) {
+	o.size += len(p)
+	start := 0
+	for i := 0; i < len(p) && !o.ended; i++ {
+		switch c := p[i]; {
+		case o.escaped:
+			o.escaped = false
+		case o.inString:
+			o.inString, o.escaped = c != '"', c == '\\'
+		case c == '"':
+			o.inString = true
+		case c == '{' || c == '[':
+			if o.depth++; o.depth == 1 {
+				o.member, start = o.member[:0], i+1
+			}
+		case c == '}' || c == ']':
+			if o.depth--; o.depth <= 0 {
+				o.endMember(p[start:i])
+				o.ended = true
+			}
+		case c == ',' && o.depth == 1:
+			o.endMember(p[start:i])
+			start = i + 1
+		}
+	}
+	o.keep(p[start:])
+	return len(p), nil
+}
+
+const usageName = `"usage"`
+
+// keep appends to the current member, as long as that can be usage.
+func (o *objectReader) keep(p []byte) {
+	if len(o.member) == 0 {
+		p = skipSpace(p)
+	}
+	n := min(len(p), max(len(usageName)-len(o.member), 0))
+	if o.member = append(o.member, p[:n]...); bytes.HasPrefix(o.member, []byte(usageName)) {
+		o.member = append(o.member, p[n:min(len(p), n+maxMember-len(o.member))]...)
+	}
+}
+
+func (o *objectReader) endMember(p []byte) {
+	if o.keep(p); bytes.HasPrefix(o.member, []byte(usageName)) {
+		o.counts.read(gjson.ParseBytes(valueOf(o.member, usageName)), true)
+	}
+	o.member = o.member[:0]
+}
+
+// Close implements [io.Closer].
+func (o *objectReader) Close() error {
+	o.counts.estimate = tokens(o.size)
+	return nil
+}

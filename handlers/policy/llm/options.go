@@ -1,0 +1,87 @@
+package llm
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+)
+
+const (
+	maxEntries  = 10
+	listedNames = 20
+)
+
+// Entry is a model of a service.
+type Entry struct {
+	Service string `json:"service,omitempty"`
+	Model   string `json:"model,omitempty"`
+
+	unknown string // the name of another member
+}
+
+// UnmarshalJSON implements [json.Unmarshaler]. It leaves unknown members to Provision, which knows their place.
+func (e *Entry) UnmarshalJSON(data []byte) error {
+	var members map[string]string
+	err := json.Unmarshal(data, &members)
+	for name, value := range members {
+		switch name {
+		case "service":
+			e.Service = value
+		case "model":
+			e.Model = value
+		default:
+			e.unknown = max(e.unknown, name)
+		}
+	}
+	return err
+}
+
+// Provision implements [caddy.Provisioner].
+func (l *LLM) Provision(caddy.Context) error {
+	if l.MaxBody = cmp.Or(l.MaxBody, defaultMaxBody); l.MaxBody < 0 {
+		return policy.OptionError("max_body", "must not be negative")
+	}
+	if l.Models != nil && len(l.Models) == 0 {
+		return policy.OptionError("models", "must have a model: remove it to allow any")
+	}
+	names := slices.Sorted(maps.Keys(l.Models))
+	for _, name := range names {
+		entries := l.Models[name]
+		if !validModel(name) {
+			return policy.OptionError("models", "has the name %.50q, which must be %s", name, modelSyntax)
+		}
+		if len(entries) == 0 || len(entries) > maxEntries {
+			return policy.OptionError("models."+name, "must be a list of 1 to %d entries: write [{}] to allow the model unchanged", maxEntries)
+		}
+		for i := range entries {
+			if unknown := entries[i].unknown; unknown != "" {
+				return policy.OptionError(fmt.Sprintf("models.%s[%d]", name, i), "has the unknown member %.50q: an entry has service and model", unknown)
+			}
+			if entries[i].Model = cmp.Or(entries[i].Model, name); !validModel(entries[i].Model) {
+				return policy.OptionError(fmt.Sprintf("models.%s[%d].model", name, i), "must be %s", modelSyntax)
+			}
+		}
+	}
+	if len(names) > listedNames {
+		names = append(names[:listedNames], "…")
+	}
+	l.names = strings.Join(names, ", ")
+	return nil
+}
+
+// Lint implements [policy.Linter].
+func (l *LLM) Lint(policy.LintContext) (warnings []string) {
+	for _, name := range slices.Sorted(maps.Keys(l.Models)) {
+		if strings.ContainsAny(name, "*,") {
+			warnings = append(warnings, fmt.Sprintf("compares the model with %q literally: list each name, or remove models to allow any", name))
+		}
+	}
+	return warnings
+}

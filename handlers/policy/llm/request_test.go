@@ -1,0 +1,103 @@
+package llm
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/handlers/policy/policytest"
+)
+
+func init() { policy.Register(Spec()) }
+
+const chat = "/v1/chat/completions"
+
+func TestRequests(t *testing.T) {
+	handler, err := policytest.Load(t, "llm", `{"models": {"a": [{}], "fast": [{"model": "b\""}]}, "max_body": "64KiB"}`, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		path, header, body string
+		status             int
+		want               string // the upstream's body, or a part of the reason
+	}{
+		{chat, "", ` { "n":1.0, "model" : "a" }`, 200, ` { "n":1.0, "model" : "a" }`},
+		{chat, "", `{"x":{"model":"fast"}, "mod\u0065l": "f\u0061st", "n": 12345678901234567890}`, 200, `{"x":{"model":"fast"}, "mod\u0065l": "b\"", "n": 12345678901234567890}`},
+		{chat, "", `{"model":"a","stream":true}`, 200, `{"model":"a","stream":true,"stream_options":{"include_usage":true}}`},
+		{chat, "Anthropic-Version: 1", `{"model":"a","stream":true,"stream_options":null}`, 200, `{"model":"a","stream":true,"stream_options":{"include_usage":true}}`},
+		{"/chat", "", `{"model":"a","messages":[],"stream":true,"stream_options":{"include_usage":false,"x":1}}`, 200, `{"model":"a","messages":[],"stream":true,"stream_options":{"include_usage":true,"x":1}}`},
+		{"/v1/messages", "", `{"model":"a","messages":[],"stream":true}`, 200, `{"model":"a","messages":[],"stream":true}`},
+		{"/v1/responses", "", `{"model":"a","stream":true,"background":false}`, 200, `{"model":"a","stream":true,"background":false}`},
+		{chat, "", ``, 400, "must be a JSON object"},
+		{chat, "", `[{"model":"a"}]`, 400, "must be a JSON object"},
+		{chat, "", `{"model":"a"} {"model":"b"}`, 400, "must be a JSON object"},
+		{chat, "", `{"model":"a","x":` + strings.Repeat("[", 20000) + strings.Repeat("]", 20000) + "}", 400, "must be a JSON object"},
+		{chat, "", `{}`, 400, "model is required"},
+		{chat, "", `{"model":["a"]}`, 400, "model is required"},
+		{chat, "", `{"model":"a\n"}`, 400, "model is required"},
+		{chat, "", `{"model":"a","mod\u0065l":"b"}`, 400, "has model twice"},
+		{chat, "", `{"model":null,"model":"a"}`, 400, "has model twice"},
+		{chat, "", `{"Model":"b","model":"a"}`, 400, "model must be written in lower case"},
+		{chat, "", `{"model":"a","ſtream":true}`, 400, "stream must be written in lower case"},
+		{chat, "", `{"model":"a","stream":1}`, 400, "stream must be true or false"},
+		{chat, "", `{"model":"a","stream":true,"stream_options":[]}`, 400, "stream_options must be an object"},
+		{chat, "", `{"model":"a","stream":true,"stream_options":{"include_usage":true,"include_usage":false}}`, 400, "has include_usage twice"},
+		{"/v1/responses", "", `{"model":"a","background":true}`, 400, "background"},
+		{"/v1/realtime", "Upgrade: websocket", ``, 400, "WebSocket"},
+		{chat, "", `{"model":"b"}`, 404, `"b" is not available. Use one of: a, fast.`},
+		{chat, "", `{"model":"a"}` + strings.Repeat(" ", 64<<10), 413, "65536 bytes"},
+		{chat, "Content-Encoding: gzip", `{"model":"a"}`, 415, "compressed"},
+	} {
+		for _, body := range []io.Reader{strings.NewReader(tt.body), io.MultiReader(strings.NewReader(tt.body))} { // with and without a length
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, tt.path, body)
+			if name, value, ok := strings.Cut(tt.header, ": "); ok {
+				r.Header.Set(name, value)
+			}
+			result := policytest.Serve(r, handler)
+			if result.Code != tt.status || !strings.Contains(result.Reason, tt.want) && tt.status != http.StatusOK {
+				t.Errorf("%.80s: %d %s; want %d %s", tt.body, result.Code, result.Reason, tt.status, tt.want)
+			} else if tt.status == http.StatusOK {
+				if sent, _ := io.ReadAll(result.Upstream.Body); string(sent) != tt.want || result.Upstream.ContentLength != int64(len(sent)) {
+					t.Errorf("%s: the upstream got %s, with the length %d", tt.body, sent, result.Upstream.ContentLength)
+				}
+			}
+		}
+	}
+}
+
+func TestOptions(t *testing.T) {
+	for options, want := range map[string]string{
+		`{"models": {}}`:                         "llm.models must have a model",
+		`{"models": {"a": []}}`:                  "llm.models.a must be a list of 1 to 10 entries",
+		`{"models": {"a": null}}`:                "llm.models.a must be a list of 1 to 10 entries",
+		`{"models": {"": [{}]}}`:                 `llm.models has the name ""`,
+		`{"models": {"a": [{"model": "\n"}]}}`:   "llm.models.a[0].model must be",
+		`{"models": {"a": [{"services": "b"}]}}`: `llm.models.a[0] has the unknown member "services"`,
+		`{"models": {"a": ["b"]}}`:               "llm.models",
+		`{"models": {"a": "b"}}`:                 "models",
+		`{"max_body": -1}`:                       "max_body",
+	} {
+		if _, err := policytest.Load(t, "llm", options, nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %s", options, err, want)
+		}
+	}
+}
+
+func TestEstimateInput(t *testing.T) {
+	for name, tt := range map[string]struct {
+		body string
+		want int
+	}{
+		"text":         {strings.Repeat("abc ", 100_000), 100_000},
+		"other script": {strings.Repeat("日", 100_000), 75_000},
+		"image":        {strings.Repeat("Ab+/", 100_000), 2048},
+	} {
+		if got := estimateInput([]byte(tt.body)); got != tt.want {
+			t.Errorf("%s: %d tokens, want %d", name, got, tt.want)
+		}
+	}
+}

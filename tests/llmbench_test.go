@@ -1,0 +1,70 @@
+package tests
+
+import (
+	"bufio"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// startStreams starts a gateway whose route has key-auth and, if metered, a budget and llm.
+func startStreams(b *testing.B, metered bool) *llmGateway {
+	g := startLLM(b)
+	if metered {
+		g.put("route", "llm", llmRoute(budget(1e10), with("llm", fields{})))
+	} else {
+		g.put("route", "llm", llmRoute())
+	}
+	return g
+}
+
+// BenchmarkLLMStream reports the gateway's processor time for a stream of 1,000 events, with and without llm. Each
+// iteration is a round of both, and the results are medians. Run it with -benchtime 5x.
+func BenchmarkLLMStream(b *testing.B) {
+	const streams = 300
+	for name, path := range map[string]string{"chat": chatPath, "responses": "/v1/responses", "messages": "/v1/messages"} {
+		b.Run(name, func(b *testing.B) {
+			var plain, metered, ratios []float64
+			without, with := startStreams(b, false), startStreams(b, true)
+			measure := func(g *llmGateway) float64 {
+				before := processCPU(b, g.PID())
+				for range streams {
+					res := g.open(g.call(path, "m", true, "words=1000"))
+					if _, err := io.Copy(io.Discard, res.Body); err != nil || res.Body.Close() != nil {
+						b.Fatal(err)
+					}
+				}
+				return float64((processCPU(b, g.PID()) - before).Microseconds()) / streams
+			}
+			for b.Loop() {
+				p, m := measure(without), measure(with)
+				plain, metered, ratios = append(plain, p), append(metered, m), append(ratios, m/p)
+			}
+			for unit, values := range map[string][]float64{"plain-µs": plain, "llm-µs": metered, "ratio": ratios} {
+				slices.Sort(values)
+				b.ReportMetric(values[len(values)/2], unit)
+			}
+		})
+	}
+}
+
+// BenchmarkLLMOpenStreams reports the gateway's peak memory with 1,000 open streams, each with a prompt of 200 KB.
+func BenchmarkLLMOpenStreams(b *testing.B) {
+	body := `{"model":"m","stream":true,"messages":[{"role":"user","content":"` + strings.Repeat("word ", 40_000) + `"}]}`
+	for b.Loop() {
+		for unit, metered := range map[string]bool{"plain-MiB": false, "llm-MiB": true} {
+			g := startStreams(b, metered)
+			for range 1000 {
+				call := g.call(chatPath, "m", true, "hang")
+				call.Body = strings.NewReader(body)
+				res := g.open(call)
+				b.Cleanup(func() { _ = res.Body.Close() })
+				if _, err := bufio.NewReader(res.Body).ReadString('\n'); err != nil {
+					b.Fatal(err)
+				}
+			}
+			b.ReportMetric(g.peakMiB(), unit)
+		}
+	}
+}
