@@ -2,6 +2,7 @@ package browser
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -49,6 +50,16 @@ func consoleRelations(t *testing.T, c *harness.Caddy, p page) {
 	}
 	p.see("[aria-label=Usage] .badge", "Exhausted")
 	p.texts(".card a", "") // not "New key"
+
+	put(t, c, "route/mall/chat", `{"paths": ["/chat"], "use": [{"key-auth": {}}, {"rate-limit": {"limit": 5000, "window": "month", "count": "tokens"}}, {"llm": {}},
+		{"caddy": "respond \u0060{\"usage\": {\"input_tokens\": 1200, \"output_tokens\": 34}}\u0060"}]}`)
+	if _, err := harness.Do(t.Context(), harness.Request{
+		Method: "POST", URL: c.Site + "/chat", Header: http.Header{"Host": {"mall.example"}, "X-Api-Key": {"dgate_acme_0123456789"}}, Body: strings.NewReader(`{"model": "<b>m"}`),
+	}); err != nil {
+		t.Fatal(err)
+	}
+	p.see("[aria-label=Quotas]", "1,234 of 5,000 tokens per month")
+	p.see("[aria-label='Tokens by model']", "<b>m1,234 tokens this month1,200 input, 34 output")
 }
 
 func consoleSwitcher(t *testing.T, c *harness.Caddy, p page) {

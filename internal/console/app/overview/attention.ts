@@ -27,6 +27,7 @@ interface Quota {
   consumer: string;
   name?: string;
   window: string;
+  count?: "tokens";
   limit: number;
   used: number;
   reset?: string;
@@ -68,7 +69,7 @@ function certificate(c: Certificate): Item {
 }
 
 function quota(q: Quota): Item {
-  const used = `${amount(q.used)} of ${amount(q.limit)} per ${q.window}`;
+  const used = `${amount(q.used)} of ${amount(q.limit)}${q.count ? " tokens" : ""} per ${q.window}`;
   return {
     path: ["consumer", q.namespace, q.consumer],
     title: qualified(q.namespace, q.consumer),

@@ -1,7 +1,7 @@
 import { api, data } from "../shared/api.ts";
 import { badge, type Card, card, note } from "../shared/card.ts";
 import { h } from "../shared/dom.ts";
-import { amount, count, date } from "../shared/format.ts";
+import { amount, count, date, tokens } from "../shared/format.ts";
 
 /** A consumer's use of one rate limit: see `GET /dgate/api/v1/consumer/<namespace>/<name>/usage`. */
 interface Quota {
@@ -10,37 +10,58 @@ interface Quota {
   when?: string;
   window: string;
   timezone?: string;
+  count?: "tokens";
   limit: number;
   used: number;
   remaining: number;
   reset?: string;
 }
 
+/** A consumer's tokens for one model in this month, from the same list. */
+interface ModelUsage {
+  model: string;
+  input: number;
+  cached: number;
+  output: number;
+  used: number;
+}
+
 /** From this share of its limit on, a quota is highlighted. */
 const nearlyUsed = 0.8;
 const maxShown = 100;
 
-/** Shows how much of each quota a consumer has used. */
+/** Shows how much of each quota and model a consumer has used. */
 export function usageCard(namespace: string, consumer: string): Card {
   return card({
     title: "Usage",
     live: true,
-    load: () => data<Quota[] | null>(api("consumer", namespace, consumer, "usage")),
-    render: (quotas) => [
-      quotas?.length
-        ? h(
-            "ul",
-            { class: "items", tabindex: 0, "aria-label": "Quotas" },
-            ...quotas
-              .toSorted((a, b) => share(b) - share(a))
-              .slice(0, maxShown)
-              .map(row),
-          )
-        : note("No quota applies to this consumer."),
-      (quotas?.length ?? 0) > maxShown &&
-        note(`These are the ${maxShown} most used of ${count(quotas!.length, "quota")}.`),
-    ],
+    load: () => data<(Quota | ModelUsage)[] | null>(api("consumer", namespace, consumer, "usage")),
+    render: (rows) => {
+      const quotas = rows?.filter((r): r is Quota => !("model" in r)) ?? [];
+      const models = rows?.filter((r): r is ModelUsage => "model" in r) ?? [];
+      return [
+        quotas.length > 0
+          ? items("Quotas", quotas.toSorted((a, b) => share(b) - share(a)).slice(0, maxShown).map(row))
+          : note("No quota applies to this consumer."),
+        quotas.length > maxShown && note(`These are the ${maxShown} most used of ${count(quotas.length, "quota")}.`),
+        models.length > 0 && items("Tokens by model", models.toSorted((a, b) => b.used - a.used).map(modelRow)),
+      ];
+    },
   });
+}
+
+function items(label: string, rows: HTMLElement[]): HTMLElement {
+  return h("ul", { class: "items", tabindex: 0, "aria-label": label }, ...rows);
+}
+
+function modelRow(usage: ModelUsage): HTMLElement {
+  return h(
+    "li",
+    {},
+    h("span", {}, h("b", {}, usage.model)),
+    h("span", {}, `${count(usage.used, "token")} this month`),
+    note(tokens(usage)),
+  );
 }
 
 function share(quota: Quota): number {
@@ -65,7 +86,7 @@ function row(quota: Quota): HTMLElement {
     h(
       "span",
       {},
-      `${amount(quota.used)} of ${count(quota.limit, "request")} per ${quota.window}`,
+      `${amount(quota.used)} of ${count(quota.limit, quota.count ? "token" : "request")} per ${quota.window}`,
       quota.timezone && ` (${quota.timezone})`,
     ),
     h("div", { class: `quota-bar ${tone}` }, bar),

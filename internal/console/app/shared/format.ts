@@ -86,3 +86,8 @@ export function ago(time: string): string {
 export function count(n: number, one: string, many = one + "s"): string {
   return `${n.toLocaleString("en")} ${n === 1 ? one : many}`;
 }
+
+/** The token counts of a language model. The input includes the cached ones. */
+export function tokens({ input, cached, output }: { input: number; cached: number; output: number }): string {
+  return `${amount(input)} input${cached ? ` (${amount(cached)} cached)` : ""}, ${amount(output)} output`;
+}

@@ -23,6 +23,7 @@ export interface Seen {
   user?: string;
   client?: string;
   canary?: string;
+  usage?: { model: string; input: number; cached: number; output: number; estimated?: boolean };
   policy?: string;
   reason?: string;
   level?: string;

@@ -1,7 +1,7 @@
 import { api, data } from "../shared/api.ts";
 import { button, type Child, fill, h, link } from "../shared/dom.ts";
 import { facts } from "../shared/facts.ts";
-import { clock, date, took } from "../shared/format.ts";
+import { clock, date, tokens, took } from "../shared/format.ts";
 import { qualified } from "../shared/metrics.ts";
 import { stepList } from "../shared/steps.ts";
 import { lines, type Seen } from "../shared/stream.ts";
@@ -57,6 +57,8 @@ export function requestPanel(seen: Seen, close: () => void): HTMLElement {
       ["Service", seen.service && link(["service", namespace, seen.service], seen.service)],
       ["Upstream", seen.upstream],
       ["Failed upstream", seen.failedUpstream],
+      ["Model", seen.usage?.model],
+      ["Tokens", seen.usage && tokens(seen.usage) + (seen.usage.estimated ? ", estimated" : "")],
       ["Canary", seen.canary],
       ["Node", seen.node],
     ]),
