@@ -123,3 +123,16 @@ func TestSaving(t *testing.T) {
 		wantSaved(3, 2)
 	})
 }
+
+// Requests before the first tick belong to the step in which they ended.
+func TestFirstStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, began := NewRecorder(), time.Now().Unix()
+		go r.Start("", zap.NewNop)(t.Context())
+		route("r").count(r, 200, 0, 1)
+		<-time.After(3 * tick * time.Second)
+		if got := r.timeline(last(tick, began+tick-1), time.Now()).requests(); got != 1 {
+			t.Errorf("the first step has %d requests", got)
+		}
+	})
+}

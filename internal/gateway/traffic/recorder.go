@@ -145,6 +145,7 @@ func (r *Recorder) Tick(now time.Time) {
 func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Context) {
 	file := &keeper{recorder: r, path: path, logger: logger}
 	file.load()
+	r.Tick(time.Now()) // the first frame begins
 	return func(ctx context.Context) {
 		for ctx.Err() == nil {
 			select {
