@@ -45,7 +45,7 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 				a.closing = drain.Closing(a.closing, server)
 			}
 		})
-		a.handler.serveUntil(a.closing, w, r)
+		a.handler.serveUntil(a.closing, false, w, r)
 		return nil
 	})
 	return []caddy.AdminRoute{{Pattern: "/dgate", Handler: serve}, {Pattern: "/dgate/", Handler: serve}}

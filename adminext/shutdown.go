@@ -11,23 +11,29 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/drain"
 )
 
-// exitGrace is how long an admin request, such as the download of a backup, may delay Caddy's exit.
-const exitGrace = 6 * time.Second
+const (
+	// exitGrace is how long an admin request, such as the download of a backup, may delay Caddy's exit.
+	exitGrace = 6 * time.Second
+	// tailGrace is the same for a tail, which has no end.
+	tailGrace = 200 * time.Millisecond
+)
 
-// serveUntil serves a request of a server that has stopped accepting connections once closing is done. A tail ends
-// then, also in a reload, where its client is told to reconnect and so passes the new configuration's
-// authentication. Other requests outlive a reload.
-func (h *Handler) serveUntil(closing context.Context, w http.ResponseWriter, r *http.Request) {
+// serveUntil serves a request of a server that has stopped accepting connections once closing is done. Requests
+// outlive a reload, except a tail on a site: its client is told to reconnect, and so passes the new configuration's
+// authentication.
+func (h *Handler) serveUntil(closing context.Context, site bool, w http.ResponseWriter, r *http.Request) {
 	grace, due := exitGrace, caddy.Exiting
 	segments, _ := splitPath(r.URL)
 	tail := has(segments, "tail")
-	if tail {
+	if tail && site {
 		grace, due = 0, func() bool { return true }
+	} else if tail {
+		grace = tailGrace
 	}
 	r, release := drain.Limit(closing, w, r, grace, due)
 	defer release()
 	h.ServeHTTP(w, r)
-	if tail && closing.Err() != nil && !caddy.Exiting() && w.Header().Get("Content-Type") == "application/x-ndjson" {
+	if tail && site && closing.Err() != nil && !caddy.Exiting() && w.Header().Get("Content-Type") == "application/x-ndjson" {
 		_, _ = io.WriteString(w, `{"reconnect":true}`+"\n") // the client may be gone
 	}
 }

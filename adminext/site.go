@@ -99,7 +99,7 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		rep.write(w, 0) // which tells nothing about the store
 		return nil
 	}
-	s.handler.serveUntil(s.closing, w, visiting(r, v))
+	s.handler.serveUntil(s.closing, true, w, visiting(r, v))
 	return nil
 }
 

@@ -131,13 +131,14 @@ func TestStreamsEndAtExit(t *testing.T) {
 	}
 }
 
-// A reload ends tails, whose token it may have removed, and dgate-cli reconnects.
+// A reload ends the tails of a site, whose token it may have removed, and dgate-cli reconnects. A tail on Caddy's admin
+// endpoint continues.
 func TestTailAcrossReload(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, probedCaddyfile("", ""))
-	tails := []*bufio.Reader{g.openStream(g.Admin+"/dgate/tail", "*/*"), g.openStream(g.adminSite()+"/dgate/tail", "*/*")}
+	local, site := g.openStream(g.Admin+"/dgate/tail", "*/*"), g.openStream(g.adminSite()+"/dgate/tail", "*/*")
 	output := filepath.Join(g.Dir, "caddy.log") // for AwaitLog
-	cli, err := harness.Run(g.Command(t.Context(), "dgate-cli", "tail", "-o", "json"), output)
+	cli, err := harness.Run(g.Command(t.Context(), "dgate-cli", "tail", "-o", "json", "--admin", g.adminSite(), "--token", "secret"), output)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,12 +158,15 @@ func TestTailAcrossReload(t *testing.T) {
 	if err := errors.Join(g.Write(probedCaddyfile("", "tags reloaded")), g.Reload()); err != nil {
 		t.Fatal(err)
 	}
-	for _, tail := range tails {
-		if rest, err := io.ReadAll(tail); err != nil || !strings.HasSuffix(string(rest), `{"reconnect":true}`+"\n") {
-			t.Errorf("end of a tail: %q, %v", rest, err)
-		}
+	if rest, err := io.ReadAll(site); err != nil || !strings.HasSuffix(string(rest), `{"reconnect":true}`+"\n") {
+		t.Errorf("end of a tail: %q, %v", rest, err)
 	}
 	shown("/after")
+	for line := ""; !strings.Contains(line, "/after"); {
+		if line, err = local.ReadString('\n'); err != nil {
+			t.Fatal("the tail on the admin endpoint has ended: ", err)
+		}
+	}
 }
 
 // During shutdown_delay the probes fail, and everything else still works, also on a node that is about to leave.
