@@ -59,6 +59,7 @@ export class MarkerLane {
         ),
       ]);
     const hide = () => this.describe(share, []);
+    const size = group.length > 99 ? "99+" : group.length > 1 && group.length;
     const button = h(
       "button",
       {
@@ -66,11 +67,10 @@ export class MarkerLane {
         class: group.some((m) => m.canary) ? "marker canary" : "marker",
         tabindex: newest ? 0 : -1,
         "data-key": first.index,
-        "aria-label":
-          group.length > 1 ? `${group.length} changes, the last at ${line(first)}` : `Change at ${line(first)}`,
+        "aria-label": size ? `${size} changes, the last at ${line(first)}` : `Change at ${line(first)}`,
         on: { click: () => this.open(group), pointerenter: show, focus: show, pointerleave: hide, blur: hide },
       },
-      h("span", {}, group.length > 99 ? "99+" : group.length > 1 && group.length),
+      h("span", {}, size),
     );
     button.style.left = `${share * 100}%`;
     return button;
