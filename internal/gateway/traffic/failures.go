@@ -60,8 +60,15 @@ func detach(e *tail.Event) {
 		value *string
 		limit int
 	}{
-		{&e.Method, 32}, {&e.Host, 128}, {&e.Path, 256}, {&e.Reason, 512}, {&e.Client, 64},
-		{&e.Consumer, 256}, {&e.User, 128}, {&e.Upstream, 128}, {&e.FailedUpstream, 256},
+		{&e.Method, 32},
+		{&e.Host, 128},
+		{&e.Path, 256},
+		{&e.Reason, 512},
+		{&e.Client, 64},
+		{&e.Consumer, 256},
+		{&e.User, 128},
+		{&e.Upstream, 128},
+		{&e.FailedUpstream, 256},
 	}
 	size := 0
 	for _, f := range &fields {

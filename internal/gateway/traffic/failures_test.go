@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,7 +57,7 @@ func TestFailureLogInvariants(t *testing.T) {
 		if len(events) != min(i+1, MaxFailures) || events[len(events)-1].Time != e.Time {
 			t.Fatalf("after %d: %d failures", i, len(events))
 		}
-		for j := len(events) - 1; j >= 0; j-- {
+		for j := range slices.Backward(events) {
 			key := fmt.Sprint(events[j].Status, " ", events[j].Route)
 			if want := fmt.Sprint(counts[key] - seen[key]); events[j].Path != want {
 				t.Fatalf("after %d: number %s of %s, want %s", i, events[j].Path, key, want)

@@ -23,9 +23,22 @@ type coarsening struct{ width, age int64 }
 // as the budget requires.
 var coarsenings = [...]coarsening{
 	{minute, hour},
-	{5 * minute, 6 * hour}, {minute, 15 * minute}, {5 * minute, hour}, {15 * minute, 6 * hour}, {minute, 0},
-	{hour, 6 * hour}, {15 * minute, hour}, {5 * minute, 15 * minute}, {hour, hour}, {3 * hour, 6 * hour},
-	{5 * minute, 0}, {3 * hour, hour}, {15 * minute, 0}, {12 * hour, hour}, {hour, 0}, {3 * hour, 0},
+	{5 * minute, 6 * hour},
+	{minute, 15 * minute},
+	{5 * minute, hour},
+	{15 * minute, 6 * hour},
+	{minute, 0},
+	{hour, 6 * hour},
+	{15 * minute, hour},
+	{5 * minute, 15 * minute},
+	{hour, hour},
+	{3 * hour, 6 * hour},
+	{5 * minute, 0},
+	{3 * hour, hour},
+	{15 * minute, 0},
+	{12 * hour, hour},
+	{hour, 0},
+	{3 * hour, 0},
 }
 
 // maxSeries bounds the series of a history. Further ones are counted together, under overflowName.
