@@ -206,3 +206,38 @@ func TestLLMAborts(t *testing.T) {
 	want["(other)"] = llmtest.Tokens{Input: input}
 	g.awaitUsage("ada", want)
 }
+
+// TestLLMUnreadResponses: the provider's counts are charged, whatever a hook or the client does with a complete response.
+func TestLLMUnreadResponses(t *testing.T) {
+	t.Parallel()
+	g := startLLM(t)
+	g.module("filter", `const what = (ctx) => ctx.request().headers.get("X-Mock");
+		export const requestModifier = (ctx) => { if (what(ctx) === "canned") return Response.json({}); };
+		export const responseModifier = async (ctx) => {
+			if (what(ctx) === "strip") ctx.upstream().writeJson({ id: (await ctx.upstream().readJson()).id });
+			if (what(ctx) === "block") return new Response("no", { status: 403 });
+			if (what(ctx) === "throw") throw new Error("no");
+		};`)
+	route := llmRoute(budget(1e9), with("llm", fields{}))
+	route["modules"] = []string{"filter"}
+	g.put("route", "llm", route)
+	for what, status := range map[string]int{"canned": 200, "strip": 200, "block": 403, "throw": 500} {
+		if got := g.do(g.call(chatPath, "m", false, what)); got.Status != status {
+			t.Errorf("%s: %s", what, got)
+		}
+	}
+	res := g.open(g.call(chatPath, "m", true, "late"))
+	for lines := bufio.NewScanner(res.Body); lines.Scan(); {
+		if strings.Contains(lines.Text(), `"finish_reason":"stop"`) {
+			break
+		}
+	}
+	_ = res.Body.Close()
+	g.eventually(func() error {
+		if n := strings.Count(g.Log(), `"input_tokens"`); n != 4 || g.main.Reported("m").Input < 4000 {
+			return fmt.Errorf("%d requests were charged", n)
+		}
+		return nil
+	})
+	g.awaitUsage("ada", map[string]llmtest.Tokens{"m": g.main.Reported("m")})
+}

@@ -23,18 +23,19 @@ func TestLLMFailover(t *testing.T) {
 		if _, _ = io.Copy(io.Discard, r.Body); strings.HasPrefix(r.URL.Path, "/body") {
 			w.WriteHeader(http.StatusTooManyRequests)
 			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
 		}
 		panic(http.ErrAbortHandler)
 	}))
 	t.Cleanup(broken.Close)
 	g.service("dead", nil, "http://"+ports.Free(t))
 	g.service("silent", nil, broken.URL)
-	g.service("truncated", fields{"retryOn": []int{429}}, broken.URL+"/body")
+	g.service("endless", fields{"retryOn": []int{429}}, broken.URL+"/body")
 	g.service("keyless", fields{"credential": fields{"secret": "missing"}}, g.main.URL)
 	g.module("rescue", `export const errorHandler = () => new Response("sorry", { status: 503 });`)
 	last := fields{"service": "spare", "model": "small"}
 	for _, modules := range [][]string{nil, {"rescue"}} {
-		route := llmRoute(budget(1e9), models(fields{"service": "dead"}, fields{"service": "silent"}, fields{"service": "truncated"}, fields{"service": "keyless"}, fields{"model": "big"}, last))
+		route := llmRoute(budget(1e9), models(fields{"service": "dead"}, fields{"service": "silent"}, fields{"service": "endless"}, fields{"service": "keyless"}, fields{"model": "big"}, last))
 		route["modules"] = modules
 		g.put("route", "llm", route)
 		for mock, want := range map[string]string{
@@ -54,6 +55,11 @@ func TestLLMFailover(t *testing.T) {
 	}
 	g.awaitUsage("ada", map[string]llmtest.Tokens{"big": g.main.Reported("big"), "small": g.spare.Reported("small")})
 	g.wantText("deleting a service", g.cli("service", "delete", "spare"), "route", "llm")
+	g.service("paid", fields{"use": []fields{with("key-auth", fields{}), budget(9), with("llm", fields{})}}, g.main.URL)
+	g.put("route", "paid", fields{"paths": []string{"/paid"}, "service": "paid"})
+	g.wantText("a public route", g.cli("route", "create", "open", "paths=/open", "service=main", `use:=[{"llm": {"models": {"a": [{"service": "paid"}]}}}]`),
+		"reach service paid without its step key-auth", "without its step rate-limit")
+	g.wantText("the audit", g.cli("audit", "-o", "json"), `"sharesServiceWith": "paid"`)
 	g.wantText("a missing service", fmt.Sprint(g.tryPut("route", "llm", llmRoute(models(fields{"service": "spar"})))), "use[1].llm.models.fast[0].service")
 }
 
@@ -64,7 +70,7 @@ func TestLLMRejections(t *testing.T) {
 	g.service("dead", nil, "http://"+ports.Free(t))
 	g.apply(`{"operations": [{"kind": "namespace", "put": {"name": "default", "errors": "json", "use": [{"cors": {"origins": "*"}}]}}]}`)
 	sliding := with("rate-limit", fields{"limit": 1000, "window": "1h", "count": "tokens"})
-	g.put("route", "llm", llmRoute(sliding, with("llm", fields{"models": fields{"fast": []fields{{}}, "dead": []fields{{"service": "dead"}}}})))
+	g.put("route", "llm", llmRoute(with("validate", fields{"headers": fields{"properties": fields{"x-bad": false}}}), sliding, with("llm", fields{"models": fields{"fast": []fields{{}}, "dead": []fields{{"service": "dead"}}}})))
 	check := func(model string, edit func(*harness.Request), status int, openAI, anthropic string, more ...string) {
 		t.Helper()
 		for path, want := range map[string]string{chatPath: `"param":null,"type":"` + openAI + `"}}`, "/v1/messages": `"type":"` + anthropic + `"},"type":"error"}`} {
@@ -81,10 +87,11 @@ func TestLLMRejections(t *testing.T) {
 	unchanged := func(*harness.Request) {}
 	check("fast", func(r *harness.Request) { r.Header.Del("X-Api-Key") }, 401, "invalid_request_error", "authentication_error", "no valid credentials")
 	check("fast", func(r *harness.Request) { r.Body = strings.NewReader("{") }, 400, "invalid_request_error", "invalid_request_error", "must be a JSON object")
+	check("fast", func(r *harness.Request) { r.Header.Set("X-Bad", "1") }, 400, "invalid_request_error", "invalid_request_error", "x-bad")
 	check("slow", unchanged, 404, "invalid_request_error", "not_found_error", "Use one of: dead, fast.")
 	check("dead", unchanged, 502, "server_error", "api_error")
 	g.wantText("the request that exceeds the budget", g.do(g.call(chatPath, "fast", true, "")).String(), " 200 ", ";r=1000;")
-	check("fast", unchanged, 429, "insufficient_quota", "rate_limit_error", "X-Should-Retry: false", "Retry-After: 3", "budget of 1000 tokens")
+	check("fast", unchanged, 429, "insufficient_quota", "rate_limit_error", "X-Should-Retry: false", "Retry-After: 3", "the budget of 1000 tokens")
 }
 
 // TestLLMNeedsUsage: no change leaves a route with a budget that nothing charges.

@@ -11,40 +11,54 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
 
-// TryService runs next with a service of the namespace in place of the route's, or with the route's if the name is "".
-// The policies of that service do not run.
-//
-// If more is true, and the service gives no response or one with a status of its retryOn, nothing is written to w and
-// failed is true. The caller can then try again, with a new copy of the request.
-func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, service string, more bool) (failed bool, err error) {
+// Attempt is one call of [TryService].
+type Attempt struct {
+	// Service replaces that of the route, unless it is "". Its policies do not run.
+	Service string
+	// Last is true if the client gets the outcome, whatever it is.
+	Last bool
+	// Observe sees the upstream's response before any hook, unless the attempt has failed. It may change the header and
+	// wrap the body, and may be nil.
+	Observe func(*http.Response)
+}
+
+// TryService runs next with a service of the namespace. Unless the attempt is the last, it fails if the service gives
+// no response or one with a status of its retryOn. Nothing is written to w then, and the caller can try again with a new
+// copy of the request.
+func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
-	extra := state.Extra()
-	extra.Service, extra.RetryOn = service, nil
-	if !more {
-		return false, next.ServeHTTP(w, r)
-	}
-	held, header, answered := &heldResponse{ResponseWriter: w, request: r, earlier: state.Fault}, w.Header().Clone(), state.Answered
+	extra, answered, held := state.Extra(), state.Answered, &heldResponse{ResponseWriter: w, request: r, earlier: state.Fault}
+	extra.Service, extra.RetryOn = a.Service, nil
+	defer func() { state.Answered = answered }()
 	state.Answered = func(res *http.Response, err error) {
-		held.final = err == nil && !slices.Contains(extra.RetryOn, res.StatusCode)
 		if answered != nil {
 			answered(res, err)
 		}
-	}
-	defer func() {
-		if held.discards { // a discarded body may break off
-			if x := recover(); x != nil && x != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
-				panic(x)
+		switch {
+		case err != nil:
+		case !a.Last && slices.Contains(extra.RetryOn, res.StatusCode):
+			_ = res.Body.Close() // the next attempt must not wait for it
+			res.Body, res.ContentLength, held.decided, held.discards = http.NoBody, 0, true, true
+		default:
+			if held.decided = true; a.Observe != nil {
+				a.Observe(res)
 			}
-			failed, err, extra.FailedOver = true, nil, true
-			clear(w.Header())
-			maps.Copy(w.Header(), header)
 		}
-		state.Answered = answered
-	}()
+	}
+	if a.Last {
+		return false, next.ServeHTTP(w, r)
+	}
+	header := w.Header().Clone()
 	if err = next.ServeHTTP(held, r); err != nil && !held.decided {
 		held.decide(request.StatusOf(err))
 	}
-	return false, err
+	if !held.discards {
+		return false, err
+	}
+	extra.FailedOver = true
+	clear(w.Header())
+	maps.Copy(w.Header(), header)
+	return true, nil
 }
 
 // heldResponse discards a response if the request is to be tried elsewhere.
@@ -52,13 +66,12 @@ type heldResponse struct {
 	http.ResponseWriter
 	request           *http.Request
 	earlier           *gateway.Fault // that of another service
-	final             bool           // whether the last attempt got a response that is not to be retried
 	decided, discards bool
 }
 
 // decide discards an error response that follows from a failure of the service, also if a hook has written it.
 func (h *heldResponse) decide(status int) {
-	failed := !h.final && request.StateOf(h.request).Fault != h.earlier
+	failed := request.StateOf(h.request).Fault != h.earlier
 	h.decided, h.discards = true, failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
 }
 

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -58,6 +59,9 @@ func (n *namespace) audit() (endpoints []audit.Endpoint) {
 		}
 		if !slices.ContainsFunc(p.guards, known) {
 			e.SharesServiceWith = guarded[e.Service]
+			for _, ref := range detours(p.route) {
+				e.SharesServiceWith = cmp.Or(e.SharesServiceWith, guarded[ref.Target.Name])
+			}
 		}
 		for i, path := range p.route.Paths {
 			e.Path, e.Bypass = path, nil

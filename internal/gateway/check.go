@@ -36,7 +36,7 @@ func (g *Gateway) Check(ctx context.Context, db *state.DB, changes []change.Chan
 	warnings, err = c.compile(ctx)
 	conditionWarnings, invalid := c.checkConditions(changes)
 	err = errors.Join(err, invalid, c.checkUsage(table, changes))
-	warnings = slices.Concat(warnings, ownWarnings(changes), conditionWarnings, c.stepWarnings(), c.missingServices(table, changes))
+	warnings = slices.Concat(warnings, ownWarnings(changes), conditionWarnings, c.stepWarnings(), c.missingServices(table, changes), c.detourWarnings(table, changes))
 	var stored *domains
 	if table != nil {
 		if err == nil {

@@ -70,7 +70,7 @@ func namespaceOf(key resource.Key) string {
 
 // weakens reports whether the change of a namespace or service can affect routes that do not change.
 func (u *usageCheck) weakens(key resource.Key) bool {
-	return u.of(key, nil).needs || usageOf(u.storedHolder(key)).reports
+	return u.of(key, nil).needs || usageOf(storedHolder(u.stored, key)).reports
 }
 
 // unreported reports whether a route has the problem, and returns the changed resource to which the error belongs.
@@ -95,7 +95,7 @@ func (u *usageCheck) of(key resource.Key, route *resource.Route) usageSteps {
 	if !known {
 		holder, changed := u.changed[key]
 		if !changed {
-			holder = u.storedHolder(key)
+			holder = storedHolder(u.stored, key)
 		}
 		steps = usageOf(holder)
 		u.steps[key] = steps
@@ -104,11 +104,11 @@ func (u *usageCheck) of(key resource.Key, route *resource.Route) usageSteps {
 }
 
 // storedHolder returns a stored namespace or service, or nil.
-func (u *usageCheck) storedHolder(key resource.Key) resource.PolicyHolder {
-	if u.stored == nil || u.stored.namespaces[namespaceOf(key)] == nil {
+func storedHolder(stored *Table, key resource.Key) resource.PolicyHolder {
+	if stored == nil || stored.namespaces[namespaceOf(key)] == nil {
 		return nil
 	}
-	n := u.stored.namespaces[namespaceOf(key)]
+	n := stored.namespaces[namespaceOf(key)]
 	if key.Kind == "namespace" {
 		return n.res
 	}

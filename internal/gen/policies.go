@@ -153,6 +153,6 @@ func steps(b *bytes.Buffer) error {
 // optionTypes are the types of options in TypeScript.
 var optionTypes = map[string]string{
 	"string": "string", "bool": "boolean", "integer": "number", "duration": "string | number", "size": "string | number", "JSON": "unknown",
-	"object of JSON": "Record<string, unknown>", "object of list of object": "Record<string, Record<string, string>[]>",
+	"object of JSON": "Record<string, unknown>", "object of list of object": "{ [name: string]: Record<string, string>[] }",
 	"object of integer": "Record<string, number>", "object of string": "Record<string, string>", "string, or list of string": "string | string[]",
 }

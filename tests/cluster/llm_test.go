@@ -21,8 +21,11 @@ func TestTokenBudget(t *testing.T) {
 			{"key-auth": {}}, {"rate-limit": {"limit": %d, "window": "month", "count": "tokens"}}, {"llm": {}}]}`, limit)
 	}
 	for _, put := range [][2]string{
-		{"secret/default/mock", `{"data": "mock-key"}`}, {"service/default/mock", fmt.Sprintf(`{"urls": [%q], "credential": {"secret": "mock"}}`, provider.URL)},
-		{"consumer/default/ada", `{}`}, {"key/default/ada", `{"consumer": "ada", "value": "` + key + `"}`}, {"route/default/llm", route(1e9)},
+		{"secret/default/mock", `{"data": "mock-key"}`},
+		{"service/default/mock", fmt.Sprintf(`{"urls": [%q], "credential": {"secret": "mock"}}`, provider.URL)},
+		{"consumer/default/ada", `{}`},
+		{"key/default/ada", `{"consumer": "ada", "value": "` + key + `"}`},
+		{"route/default/llm", route(1e9)},
 	} {
 		c.must(await(harness.Patience, func() error { // the feature level is raised in the background
 			_, err := c.nodes[0].want(http.MethodPut, "/api/v1/"+put[0], put[1])

@@ -3,6 +3,7 @@ package llmtest
 import (
 	"encoding/json"
 	"strings"
+	"time"
 )
 
 const (
@@ -54,6 +55,9 @@ func (x *exchange) chat() {
 	}
 	x.event(chunk(object{}, finish))
 	if x.StreamOptions.IncludeUsage {
+		if x.options.Has("late") {
+			<-time.After(20 * time.Millisecond)
+		}
 		last := envelope("chat.completion.chunk")
 		last["usage"] = usage
 		x.event(last)

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ import (
 //	words=1000  the number of text events; default 3
 //	hang        after the text of a stream, or before any other response, wait until the client has left
 //	cut         break off after the text of a stream
+//	late        send the usage chunk of Chat Completions 20 ms after the last text
 //	gzip        compress the response, whatever the request accepts
 const Header = "X-Mock"
 
@@ -53,7 +55,7 @@ func New(t testing.TB, name string) *Provider {
 func (p *Provider) Requests() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.requests[:len(p.requests):len(p.requests)]
+	return slices.Clip(p.requests)
 }
 
 // Reported returns the sum of the tokens of a model's complete responses.

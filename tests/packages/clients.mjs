@@ -81,7 +81,7 @@ test("a spent budget fails without a retry", async () => {
   let requests = 0;
   const options = { fetch: (...args) => (requests++, fetch(...args)) };
   await openai(SPENT_KEY).chat.completions.create({ ...chat, model: "spent" });
-  const spent = { status: 429, message: /has used its budget of 1 tokens in this month; try again at \d{4}-\d\d-01T00:00:00Z/ };
+  const spent = { status: 429, message: /the budget of 1 tokens in this month is used up; try again at \d{4}-\d\d-01T00:00:00Z/ };
   await assert.rejects(openai(SPENT_KEY).withOptions(options).chat.completions.create(chat), { ...spent, code: "insufficient_quota" });
   await assert.rejects(anthropic(SPENT_KEY).withOptions(options).messages.create(message), spent);
   assert.equal(requests, 2);

@@ -47,7 +47,7 @@ func (s *Set) Serve(chain *gateway.Chain, m gateway.Match, w http.ResponseWriter
 	if c.guarded {
 		state.Guards++
 	}
-	run := &run{compiled: c, chain: request.Chain{Source: chain, Match: m, Params: &c.params}, last: last}
+	run := &run{compiled: c, chain: request.Chain{Source: chain, Match: m, Params: &c.params, Errors: c}, last: last}
 	s.begin(c, &run.chain, state, r)
 	run.links = slices.Grow(run.short[:0], len(c.steps)+1)
 	for i := range len(c.steps) + 1 {
@@ -60,22 +60,28 @@ func (s *Set) Serve(chain *gateway.Chain, m gateway.Match, w http.ResponseWriter
 	if err != nil && state.Policy != "" && state.Reason == "" {
 		state.Reason = request.Reason(err)
 	}
-	if err != nil {
-		c.chooseErrorWriter(chain, state, r)
+	if err == nil {
+		return nil
+	}
+	if st := c.errorWriter(r); st != nil {
+		extra := state.Extra()
+		extra.WriteError, extra.ErrorPolicy = st.handler.(policy.ErrorWriter).WriteError, chain.Steps[st.index].Policy
 	}
 	return err
 }
 
-// chooseErrorWriter records the first step that applies of those that write error responses.
-func (c *compiled) chooseErrorWriter(chain *gateway.Chain, state *request.State, r *http.Request) {
-	for _, st := range c.errorWriters {
+// errorWriter returns the first step that applies of those that write error responses, or nil.
+func (c *compiled) errorWriter(r *http.Request) *step {
+	for i, st := range c.errorWriters {
 		if applies, _ := st.applies(r); applies { // the request has failed already
-			extra := state.Extra()
-			extra.WriteError, extra.ErrorPolicy = st.handler.(policy.ErrorWriter).WriteError, chain.Steps[st.index].Policy
-			return
+			return &c.errorWriters[i]
 		}
 	}
+	return nil
 }
+
+// Formatted reports whether a step writes the error responses of a request.
+func (c *compiled) Formatted(r *http.Request) bool { return c.errorWriter(r) != nil }
 
 // begin prepares a request for the first step: it gets the placeholders of its route, and loses the identity headers
 // that the client has sent.

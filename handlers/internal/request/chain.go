@@ -13,6 +13,13 @@ type Chain struct {
 	Source *gateway.Chain
 	Match  gateway.Match
 	Params *gateway.ParamReader
+	// Errors may be nil.
+	Errors interface{ Formatted(*http.Request) bool }
+}
+
+// FormatsErrors reports whether a policy writes the error responses of a request, so that others should not. c may be nil.
+func (c *Chain) FormatsErrors(r *http.Request) bool {
+	return c != nil && c.Errors != nil && c.Errors.Formatted(r)
 }
 
 // ParamName returns the route parameter that a placeholder names: id for the key that {path.id} stands for. Caddy's own

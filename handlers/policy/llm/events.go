@@ -85,9 +85,12 @@ func endsEvent(event []byte) bool {
 
 // read counts an event, and reports whether it is a chunk with nothing but usage.
 func (e *eventReader) read(event []byte) (onlyUsage bool) {
-	if delta := valueOf(event, `delta"`); delta != nil {
-		e.counts.estimate += tokens(textSize(delta))
+	if len(event) == 0 {
+		return false
 	}
+	c, text := e.counts, textSize(valueOf(event, `delta"`))
+	c.estimate, c.final = c.estimate+tokens(text), c.final && text == 0
+	c.ending = !c.final && (text == 0 && c.estimate > 0 || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
 	for rest := event; ; {
 		if rest = valueOf(rest, `usage"`); rest == nil {
 			return false
@@ -104,11 +107,12 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	}
 	root := gjson.ParseBytes(data)
 	usage := root.Get("usage")
-	e.counts.read(usage, true)
-	e.counts.read(root.Get("response.usage"), true)
-	e.counts.read(root.Get("message.usage"), false) // Anthropic's message_start
+	c.read(usage, true)
+	c.read(root.Get("response.usage"), true)
+	c.read(root.Get("message.usage"), false) // Anthropic's message_start
+	c.ending = c.ending && !c.final
 	choices := root.Get("choices")
-	return usage.IsObject() && choices.IsArray() && len(choices.Array()) == 0
+	return usage.IsObject() && choices.Exists() && len(choices.Array()) == 0
 }
 
 // valueOf returns what follows the first member name that ends with suffix, or nil. It is much faster than parsing.

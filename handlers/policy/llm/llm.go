@@ -73,15 +73,23 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 		return policy.Reject(http.StatusNotFound, "The model %q is not available. Use one of: %s.", c.model, l.names)
 	}
 
-	m, model := &meter{ResponseWriter: w, call: c}, ""
-	defer func() { l.report(r, m, model) }() // also if the response breaks off
+	if l.Models != nil && c.choosesModel != "" {
+		return invalid("This gateway selects the model by the member model only. Remove %s.", c.choosesModel)
+	}
+
+	provider, model := &upstream{call: c}, ""
+	client := &meter{ResponseWriter: w, call: c, proxied: func() bool { return provider.meter != nil }}
+	ctx, release := provider.detach(r.Context())
+	defer release()
+	defer func() { l.report(r, client, provider.end(), model) }() // also if the response breaks off
 	for i, entry := range entries {
 		model = entry.Model
-		out, err := c.request(r, model)
+		out, err := c.request(r.Clone(ctx), model)
 		if err != nil {
 			return err
 		}
-		if failed, err := policy.TryService(m, out, next, entry.Service, i < len(entries)-1); !failed {
+		attempt := policy.Attempt{Service: entry.Service, Last: i == len(entries)-1, Observe: provider.observe}
+		if failed, err := policy.TryService(client, out, next, attempt); !failed {
 			return err
 		}
 		policy.Count(r, failovers, model)
@@ -89,19 +97,19 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	return nil // the last entry does not fail over
 }
 
-// report ends a response, and reports its tokens if the provider may charge for them.
-func (l *LLM) report(r *http.Request, m *meter, model string) {
-	if !m.end() {
-		if m.responded() || r.Context().Err() == nil || !policy.Proxied(r) {
-			return
-		}
-		if l.Models == nil { // the client has left before any provider has confirmed the name
-			model = ""
-		}
-	}
+// report reports the tokens of a request if the provider may charge for them. provider is nil if none has responded.
+func (l *LLM) report(r *http.Request, client, provider *meter, model string) {
+	client.end()
+	m := cmp.Or(provider, client)
 	u := m.counts.usage(m.call)
-	if u.Estimated && m.call.free {
+	switch {
+	case provider != nil && provider.reader == nil, u.Estimated && m.call.free:
 		return
+	case provider != nil, !u.Estimated: // a module that responds is charged only what it reports
+	case client.responded() || r.Context().Err() == nil || !policy.Proxied(r):
+		return
+	case l.Models == nil: // the client has left before any provider has confirmed the name
+		model = ""
 	}
 	u.Model = cmp.Or(model, policy.OtherLabel)
 	l.env.ReportUsage(r, u)

@@ -15,8 +15,9 @@ const statusClientClosed = 499
 // meter reads the token counts of a response while it passes to the client.
 type meter struct {
 	http.ResponseWriter
-	call   *call
-	counts counts
+	call    *call
+	counts  counts
+	proxied func() bool // reports whether another meter has read the provider's response; may be nil
 
 	status  int
 	size    int            // of the body
@@ -28,7 +29,7 @@ type meter struct {
 func (m *meter) WriteHeader(status int) {
 	if m.status == 0 && status >= http.StatusOK {
 		m.call.body.Store(nil)
-		if m.status = status; status < http.StatusMultipleChoices {
+		if m.status = status; status < http.StatusMultipleChoices && (m.proxied == nil || !m.proxied()) {
 			m.begin(m.Header())
 		}
 	}
@@ -39,8 +40,10 @@ func (m *meter) WriteHeader(status int) {
 func (m *meter) begin(h http.Header) {
 	encoding := strings.ToLower(h.Get("Content-Encoding"))
 	gzipped := encoding == "gzip" || encoding == "x-gzip"
-	media, _, _ := strings.Cut(h.Get("Content-Type"), ";")
-	if !strings.EqualFold(strings.TrimSpace(media), "text/event-stream") || !gzipped && encoding != "" && encoding != "identity" {
+	media, _, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), ";")
+	events := strings.TrimSpace(media) == "text/event-stream" || m.call.stream && strings.HasPrefix(media, "text/plain")
+	if !events || !gzipped && encoding != "" && encoding != "identity" {
+		m.counts.ending, m.counts.binary = !m.call.stream, strings.HasPrefix(media, "audio/") || strings.HasPrefix(media, "image/")
 		m.reader = &objectReader{counts: &m.counts} // which estimates what it cannot parse
 	} else if m.filters = m.call.hideUsage; m.filters {
 		h.Del("Content-Length")
@@ -59,13 +62,18 @@ func (m *meter) Write(p []byte) (int, error) {
 	if m.status == 0 {
 		m.WriteHeader(http.StatusOK)
 	}
-	if m.size += len(p); m.filters {
-		return m.reader.Write(p)
-	}
-	if m.reader != nil {
-		_, _ = m.reader.Write(p) // a body that cannot be read is estimated
+	if err := m.count(p); m.filters { // otherwise, a body that cannot be read is estimated
+		return len(p), err
 	}
 	return m.ResponseWriter.Write(p)
+}
+
+// count reads a part of the body.
+func (m *meter) count(p []byte) (err error) {
+	if m.size += len(p); m.reader != nil && len(p) > 0 {
+		_, err = m.reader.Write(p)
+	}
+	return err
 }
 
 // FlushError supports [http.ResponseController].
@@ -81,16 +89,15 @@ func (m *meter) Unwrap() http.ResponseWriter { return m.ResponseWriter }
 
 func (m *meter) responded() bool { return m.status != 0 && m.status != statusClientClosed }
 
-// end reads the rest of the body, and reports whether the response was successful.
-func (m *meter) end() bool {
+// end reads the rest of the body.
+func (m *meter) end() {
 	if m.reader == nil {
-		return false
+		return
 	}
 	_ = m.reader.Close() // the client has left
 	if z, ok := m.reader.(*inflater); ok && errors.Is(z.err, gzip.ErrHeader) {
 		m.counts.estimate = max(m.counts.estimate, tokens(m.size))
 	}
-	return true
 }
 
 // inflater decompresses gzip. The decompressor reads its input, so it runs as a coroutine that each Write resumes.
@@ -109,7 +116,7 @@ func newInflater(to io.WriteCloser) *inflater {
 		z.wait = wait
 		var plain io.Reader
 		if plain, z.err = gzip.NewReader(z); z.err == nil {
-			_, z.err = io.CopyBuffer(to, plain, make([]byte, 4<<10))
+			_, z.err = io.CopyBuffer(to, plain, make([]byte, 4<<10)) //nolint:gosec // the readers keep a bounded part
 		}
 	})
 	return z

@@ -147,6 +147,11 @@ func TestUnusualResponses(t *testing.T) {
 		"huge count":           {object(`{"usage":{"prompt_tokens":1e300}}`), policy.Usage{Input: policy.MaxUsage}},
 		"reasoning in total":   {object(`{"usage":{"prompt_tokens":1,"completion_tokens":2,"total_tokens":9}}`), policy.Usage{Input: 1, Output: 8}},
 		"both forms of cached": {object(`{"usage":{"prompt_tokens":9,"prompt_tokens_details":{"cached_tokens":5},"cache_read_input_tokens":5}}`), policy.Usage{Input: 9, Cached: 5}},
+		"compaction":           {object(`{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"compaction","input_tokens":10,"output_tokens":20},{"type":"message","input_tokens":1}]}}`), policy.Usage{Input: 11, Output: 22}},
+		"audio":                {response{media: "audio/mpeg", body: []byte("12345678")}, estimated(0)},
+		"image without usage":  {object(`{"b64_json":"` + strings.Repeat("A", 1<<20) + `"}`), estimated(2052)},
+		"zeros, then aborted":  {stream(strings.Replace(text, "null", `{"prompt_tokens":0,"completion_tokens":0}`, 1)), estimated(2)},
+		"usage, then aborted":  {stream(strings.Replace(text, "null", `{"prompt_tokens":5,"completion_tokens":1}`, 1) + text), policy.Usage{Input: 5, Output: 4, Estimated: true}},
 		"aborted chat":         {stream(text + text + `data: {"choi`), estimated(4)},
 		"aborted response":     {stream(`data: {"type":"response.output_text.delta","delta":"1234\"678","logprobs":[]}` + "\n\n"), estimated(3)},
 		"aborted message": {stream(`data: {"message":{"usage":{"input_tokens":3,"cache_read_input_tokens":2,"output_tokens":1}}}` + "\n\n" +

@@ -12,7 +12,8 @@ const maxMember = 64 << 10
 // objectReader reads the member usage of a JSON object in constant memory. Embeddings can have hundreds of megabytes.
 type objectReader struct {
 	counts            *counts
-	size, depth       int
+	estimator         estimator
+	depth             int
 	inString, escaped bool
 	member            []byte // the start of the current member of the outer object
 	ended             bool
@@ -20,7 +21,7 @@ type objectReader struct {
 
 // Write implements [io.Writer].
 func (o *objectReader) Write(p []byte) (int, error) {
-	o.size += len(p)
+	o.counts.estimate = o.estimator.add(p)
 	start := 0
 	for i := 0; i < len(p) && !o.ended; i++ {
 		switch c := p[i]; {
@@ -69,7 +70,4 @@ func (o *objectReader) endMember(p []byte) {
 }
 
 // Close implements [io.Closer].
-func (o *objectReader) Close() error {
-	o.counts.estimate = tokens(o.size)
-	return nil
-}
+func (*objectReader) Close() error { return nil }

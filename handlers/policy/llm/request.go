@@ -20,13 +20,14 @@ import (
 
 // call is a request to a model.
 type call struct {
-	body      atomic.Pointer[[]byte] // nil once the response has begun, so that an open stream does not keep its prompt
-	model     string
-	stream    bool
-	hideUsage bool // whether the stream has a usage chunk that the client did not ask for
-	free      bool // whether the endpoint only counts tokens
-	embedding bool
-	estimate  int // of the input tokens
+	body         atomic.Pointer[[]byte] // nil once the response has begun, so that an open stream does not keep its prompt
+	model        string
+	stream       bool
+	hideUsage    bool // whether the stream has a usage chunk that the client did not ask for
+	free         bool // whether the endpoint only counts tokens
+	embedding    bool
+	choosesModel string // what else in the request selects a model, or ""
+	estimate     int    // of the input tokens
 }
 
 const modelSyntax = "1 to 200 bytes without control characters"
@@ -70,7 +71,7 @@ func readCall(r *http.Request, limit int64) (*call, error) {
 	if !json.Valid(body) || !root.IsObject() { // unlike gjson, encoding/json bounds the depth
 		return nil, invalid("The request body must be a JSON object.")
 	}
-	top, err := members(root, "model", "stream", "stream_options", "background", "messages")
+	top, err := members(root, "model", "stream", "stream_options", "background", "messages", "models", "fallbacks")
 	if err != nil {
 		return nil, err
 	}
@@ -85,8 +86,16 @@ func readCall(r *http.Request, limit int64) (*call, error) {
 	}
 	name := endpoint(r)
 	c := &call{
-		model: strings.Clone(model.Str), stream: stream.Bool(), estimate: estimateInput(body),
+		model: strings.Clone(model.Str), stream: stream.Bool(), estimate: new(estimator).add(body),
 		free: name == "count_tokens" || name == "input_tokens", embedding: name == "embeddings",
+	}
+	switch {
+	case top[5].Type != gjson.Null: // OpenRouter
+		c.choosesModel = "models"
+	case top[6].Type != gjson.Null: // Anthropic
+		c.choosesModel = "fallbacks"
+	case strings.Contains(strings.ToLower(r.URL.Path), "/deployments/"): // Azure
+		c.choosesModel = "the deployment from the path, and use /openai/v1"
 	}
 	if c.stream && (name == "completions" || messages.Exists() && !isAnthropic(r)) {
 		if body, c.hideUsage, err = askForUsage(body, options); err != nil {
@@ -159,8 +168,8 @@ func askForUsage(body []byte, options gjson.Result) (_ []byte, added bool, err e
 	return body, true, nil
 }
 
-// request returns a copy of r for one attempt, which later steps can change.
-func (c *call) request(r *http.Request, model string) (*http.Request, error) {
+// request prepares a copy of the client's request for one attempt.
+func (c *call) request(out *http.Request, model string) (*http.Request, error) {
 	body := *c.body.Load()
 	if model != c.model {
 		var err error
@@ -170,7 +179,6 @@ func (c *call) request(r *http.Request, model string) (*http.Request, error) {
 		c.body.Store(&body)
 		c.model = model
 	}
-	out := r.Clone(r.Context())
 	out.GetBody = func() (io.ReadCloser, error) {
 		if body := c.body.Load(); body != nil {
 			return &bodyReader{*body}, nil
@@ -181,8 +189,12 @@ func (c *call) request(r *http.Request, model string) (*http.Request, error) {
 	out.Header.Set("Content-Length", strconv.Itoa(len(body)))
 	out.Header.Del("Expect")
 	out.Header.Del("Upgrade")
-	out.Header.Set("Accept-Encoding", "identity")
-	if !c.stream && policy.AcceptsGzip(r) {
+	if policy.User(out) != "" && strings.Contains(out.Header.Get("Authorization"), " eyJ") { // a JWT for the gateway
+		out.Header.Del("Authorization")
+	}
+	if c.stream || !policy.AcceptsGzip(out) {
+		out.Header.Set("Accept-Encoding", "identity")
+	} else {
 		out.Header.Set("Accept-Encoding", "gzip")
 	}
 	return out, nil
@@ -203,21 +215,3 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 
 // Close implements [io.Closer].
 func (*bodyReader) Close() error { return nil }
-
-// maxEncoded is the most bytes of a run of base64 that count towards an estimate. Such runs are images or files, which
-// take far fewer tokens than their size suggests.
-const maxEncoded = 8 << 10
-
-// estimateInput estimates the tokens of a request body.
-func estimateInput(body []byte) int {
-	size, run := 0, 0
-	for _, c := range body {
-		if run++; c <= '"' || c >= '{' { // a space, a quote, or a byte of another script
-			run = 0
-		}
-		if run <= maxEncoded {
-			size++
-		}
-	}
-	return tokens(size)
-}

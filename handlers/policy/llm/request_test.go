@@ -48,6 +48,9 @@ func TestRequests(t *testing.T) {
 		{chat, "", `{"model":"a","stream":true,"stream_options":{"include_usage":true,"include_usage":false}}`, 400, "has include_usage twice"},
 		{"/v1/responses", "", `{"model":"a","background":true}`, 400, "background"},
 		{"/v1/realtime", "Upgrade: websocket", ``, 400, "WebSocket"},
+		{chat, "", `{"model":"a","models":["b"]}`, 400, "Remove models"},
+		{"/v1/messages", "", `{"model":"a","fallbacks":[{"model":"b"}]}`, 400, "Remove fallbacks"},
+		{"/openai/deployments/b/chat/completions", "", `{"model":"a"}`, 400, "Remove the deployment"},
 		{chat, "", `{"model":"b"}`, 404, `"b" is not available. Use one of: a, fast.`},
 		{chat, "", `{"model":"a"}` + strings.Repeat(" ", 64<<10), 413, "65536 bytes"},
 		{chat, "Content-Encoding: gzip", `{"model":"a"}`, 415, "compressed"},
@@ -96,7 +99,7 @@ func TestEstimateInput(t *testing.T) {
 		"other script": {strings.Repeat("日", 100_000), 75_000},
 		"image":        {strings.Repeat("Ab+/", 100_000), 2048},
 	} {
-		if got := estimateInput([]byte(tt.body)); got != tt.want {
+		if got := new(estimator).add([]byte(tt.body)); got != tt.want {
 			t.Errorf("%s: %d tokens, want %d", name, got, tt.want)
 		}
 	}

@@ -49,7 +49,7 @@ func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next cad
 	l.announce(w.Header(), rule, d)
 	if state.Limited = !d.Pass; state.Limited {
 		until := clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
-		return policy.Reject(http.StatusTooManyRequests, "%s has used its budget of %d tokens in %s; try again at %s", who.kind, rule.Limit(), l.span(), until)
+		return policy.Reject(http.StatusTooManyRequests, "the budget of %d tokens in %s is used up; try again at %s", rule.Limit(), l.span(), until)
 	}
 	state.Extra().AddBudget(claim)
 	return next.ServeHTTP(w, r)

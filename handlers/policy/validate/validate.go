@@ -160,7 +160,10 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 	if violations == nil {
 		return next.ServeHTTP(w, r)
 	}
-	request.StateOf(r).Reason = violations[0].Field + " " + violations[0].Problem
+	current := request.StateOf(r)
+	if current.Reason = violations[0].Field + " " + violations[0].Problem; current.Chain.FormatsErrors(r) {
+		return policy.Reject(status, "%s", current.Reason)
+	}
 	response, err := json.Marshal(map[string]any{"title": "the request is not valid", "status": status, "errors": violations})
 	if err != nil {
 		return err

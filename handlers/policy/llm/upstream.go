@@ -1,0 +1,127 @@
+package llm
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// lingerTime is how long the rest of a response is read for its usage when nobody else wants it. A client that leaves
+// at finish_reason has all the text, but the usage chunk is still to come.
+const lingerTime = 2 * time.Second
+
+// upstream reads the counts from the provider's response, before hooks can change or replace it.
+type upstream struct {
+	call    *call
+	cancel  context.CancelCauseFunc
+	lingers atomic.Bool // whether usage is expected soon
+
+	mu     sync.Mutex // a hook may read the body on another goroutine
+	body   io.ReadCloser
+	meter  *meter // nil without a response
+	output output
+	err    error // the end of body
+}
+
+// output receives what the meter passes on.
+type output struct {
+	bytes.Buffer
+	header http.Header
+}
+
+// Header implements [http.ResponseWriter].
+func (o *output) Header() http.Header { return o.header }
+
+// WriteHeader implements [http.ResponseWriter].
+func (*output) WriteHeader(int) {}
+
+// detach returns a context that ends with that of the client, but lingerTime later if usage is expected. The caller
+// must call release.
+func (u *upstream) detach(client context.Context) (ctx context.Context, release func()) {
+	ctx, u.cancel = context.WithCancelCause(context.WithoutCancel(client))
+	stop := context.AfterFunc(client, func() {
+		if u.lingers.Load() {
+			select {
+			case <-time.After(lingerTime):
+			case <-ctx.Done():
+			}
+		}
+		u.cancel(context.Cause(client))
+	})
+	return ctx, func() {
+		stop()
+		u.cancel(nil)
+	}
+}
+
+// observe replaces the body of a successful response.
+func (u *upstream) observe(res *http.Response) {
+	u.output.header = res.Header
+	u.meter = &meter{ResponseWriter: &u.output, call: u.call}
+	if u.meter.WriteHeader(res.StatusCode); u.meter.reader == nil {
+		return
+	}
+	if u.meter.filters {
+		res.ContentLength = -1
+	}
+	u.lingers.Store(u.meter.counts.ending)
+	u.body, res.Body = res.Body, u
+}
+
+// Read implements [io.Reader].
+func (u *upstream) Read(p []byte) (int, error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for u.output.Len() == 0 && u.err == nil && len(p) > 0 {
+		n := u.receive(p)
+		if !u.meter.filters {
+			return n, u.err
+		}
+	}
+	if u.output.Len() == 0 {
+		return 0, u.err
+	}
+	return u.output.Read(p)
+}
+
+// receive reads a part of the body into p, and counts it.
+func (u *upstream) receive(p []byte) (n int) {
+	n, u.err = u.body.Read(p)
+	if err := u.meter.count(p[:n]); err != nil && u.meter.filters {
+		u.err = err
+	}
+	if u.err != nil {
+		u.meter.end()
+	}
+	u.lingers.Store(u.meter.counts.ending && u.err == nil)
+	return n
+}
+
+// Close implements [io.Closer].
+func (u *upstream) Close() error {
+	if u.lingers.Load() {
+		defer time.AfterFunc(lingerTime, func() { u.cancel(nil) }).Stop()
+		u.mu.Lock()
+		for buffer := make([]byte, 4<<10); u.lingers.Load(); u.output.Reset() {
+			u.receive(buffer)
+		}
+		u.mu.Unlock()
+	}
+	return u.body.Close()
+}
+
+// end stops reading, and returns the meter of the response, or nil.
+func (u *upstream) end() *meter {
+	u.cancel(nil)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.lingers.Store(false); u.meter != nil && u.err == nil {
+		u.err = http.ErrBodyReadAfterClose
+		u.meter.end()
+	}
+	return u.meter
+}
