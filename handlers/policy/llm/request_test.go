@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/policytest"
 )
@@ -68,6 +70,29 @@ func TestRequests(t *testing.T) {
 					t.Errorf("%s: the upstream got %s, with the length %d", tt.body, sent, result.Upstream.ContentLength)
 				}
 			}
+		}
+	}
+}
+
+// login authenticates every request.
+type login struct{}
+
+func (l *login) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	policy.Authenticate(r, l, map[string]string{"sub": "ada"})
+	return next.ServeHTTP(w, r)
+}
+
+// The provider gets a client's own key, but not its token for the gateway.
+func TestAuthorization(t *testing.T) {
+	handler, err := policytest.Load(t, "llm", `{}`, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for sent, want := range map[string]string{"Bearer sk-own": "Bearer sk-own", "Bearer eyJhbGciOiJFUzI1NiJ9.e30.x": ""} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, chat, strings.NewReader(`{"model":"a"}`))
+		r.Header.Set("Authorization", sent)
+		if got := policytest.Serve(r, new(login), handler).Upstream.Header.Get("Authorization"); got != want {
+			t.Errorf("%s: the provider got %q", sent, got)
 		}
 	}
 }
