@@ -137,6 +137,9 @@ func (h *Handler) answer(c *call) (rep *reply, err error) {
 		if err := c.open(); err != nil {
 			return nil, err
 		}
+		if err := c.requireData(e); err != nil {
+			return nil, err
+		}
 	}
 	return e.run(c)
 }

@@ -216,12 +216,30 @@ func TestProbesOfJoiningNode(t *testing.T) {
 	for _, path := range []string{"/hello", "/keyed", "/dgate/readyz/traffic"} {
 		g.expectStatus(g.Site+path, http.StatusServiceUnavailable)
 	}
+	expectAdmin := func(status int, paths ...string) {
+		t.Helper()
+		for _, path := range paths {
+			g.expectStatus(g.Admin+"/dgate/"+path, status)
+		}
+	}
+	expectReady := func(want bool) {
+		t.Helper()
+		if out, err := g.Command(t.Context(), "dgate-cli", "cluster", "ready", "--admin", g.Admin).CombinedOutput(); (err == nil) != want {
+			t.Errorf("cluster ready: %v, %s", err, out)
+		}
+	}
+	data := []string{"cluster/backup", "api/v1/namespace", "api/v1/route/default/hello", "history"}
+	expectAdmin(http.StatusServiceUnavailable, data...)
+	expectAdmin(http.StatusOK, "", "console/app.js", "access", "metrics", "cluster/status", "cluster/members")
+	expectReady(false)
 
 	if err := errors.Join(g.Write(block("join "+first.Raft)), g.Reload()); err != nil {
 		t.Fatal(err)
 	}
 	g.awaitStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK)
 	g.expectStatus(g.Site+"/hello", http.StatusOK)
+	g.awaitStatus(g.Site+"/dgate/readyz", http.StatusOK)
+	expectReady(true)
 
 	if err := errors.Join(first.Kill(), g.Restart()); err != nil {
 		t.Fatal(err)
@@ -229,4 +247,6 @@ func TestProbesOfJoiningNode(t *testing.T) {
 	g.expectStatus(g.Site+"/dgate/readyz", http.StatusServiceUnavailable)
 	g.expectStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK)
 	g.expectStatus(g.Site+"/hello", http.StatusOK)
+	expectAdmin(http.StatusOK, data...)
+	expectReady(false)
 }

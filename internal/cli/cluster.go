@@ -23,6 +23,7 @@ func (s *session) clusterCommand() *cobra.Command {
 	}
 	cluster.AddCommand(
 		s.statusCommand(),
+		s.readyCommand(),
 		s.membersCommand(),
 		s.joinCommand(),
 		s.leaveCommand(),
@@ -93,6 +94,24 @@ func (s *session) statusCommand() *cobra.Command {
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.call(cmd, adminclient.Get(nil, "cluster", "status"), s.last(s.printStatus))
+		},
+	}
+}
+
+func (s *session) readyCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "ready", Short: "Fail unless the node has a leader and accepts writes",
+		Long:    "Request the probe /dgate/readyz, and print nothing if it passes. This is for health\nchecks in containers, which have no other HTTP client.",
+		Example: "  " + s.program.Name + " cluster ready",
+		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.connected(cmd, func(client *adminclient.Client) error {
+				_, err := client.Do(cmd.Context(), adminclient.Get(nil, "readyz"))
+				if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusServiceUnavailable {
+					return fmt.Errorf("the node is not ready; see cluster status: %w", err)
+				}
+				return err
+			})
 		},
 	}
 }

@@ -16,14 +16,19 @@ import (
 const maxUnrelated = 20
 
 // Revived compares a backup with the store. It returns a warning for each key, token and secret that a restore would
-// bring back after it was deleted, replaced or restricted.
+// bring back after it was deleted, replaced or restricted, and one for an empty backup.
 func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
 	type revival struct {
 		key    resource.Key
 		reason string
 	}
 	var found []revival
-	wanted := func(kind string) bool { return credential(resource.Key{Kind: kind}) }
+	empty := true
+	wanted := func(kind string) bool {
+		_, public := resource.ByName(kind)
+		empty = empty && (!public || kind == "namespace") // every cluster starts with a namespace
+		return credential(resource.Key{Kind: kind})
+	}
 	related, err := db.ScanBackup(backup, wanted, func(was state.Record) error {
 		reason, err := revocation(db, was)
 		if reason != "" {
@@ -33,6 +38,9 @@ func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
 	})
 	if err != nil {
 		return nil, &resource.Error{Code: resource.ValidationFailed, Message: err.Error(), Err: err}
+	}
+	if empty {
+		warnings = append(warnings, "the backup has no resources other than namespaces, so the restore deletes all routes, services and other data")
 	}
 	var unknown []string
 	for _, r := range found {

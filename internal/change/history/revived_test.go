@@ -2,6 +2,7 @@ package history_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +58,13 @@ func TestRevived(t *testing.T) {
 		if diff := cmp.Diff(want, got); diff != "" || err != nil {
 			t.Errorf("error %v; warnings (-want +got):\n%s", err, diff)
 		}
+	}
+	var empty bytes.Buffer
+	if _, err := other.db().Backup(&empty, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := history.Revived(w.db(), &empty); err != nil || len(got) != 1 || !strings.Contains(got[0], "has no resources") {
+		t.Errorf("an empty backup: %q, %v", got, err)
 	}
 	if _, err := history.Revived(w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9])); resource.CodeOf(err) != resource.ValidationFailed {
 		t.Errorf("a truncated backup: %v", err)

@@ -1,0 +1,42 @@
+package adminext
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// clusteredApp is an [App] whose store can be open before it has the resources of its cluster.
+type clusteredApp interface {
+	// AwaitResources returns nil once it has them. It may fail without waiting.
+	AwaitResources(ctx context.Context) error
+}
+
+// requireData rejects reads on a node that has never had its cluster's data. An empty list, export or backup would
+// look like a valid one.
+func (c *call) requireData(e endpoint) error {
+	app, ok := c.app.(clusteredApp)
+	if !ok || !c.readsData(e) {
+		return nil
+	}
+	if err := app.AwaitResources(c.r.Context()); err != nil {
+		return resource.Errorf(resource.Overloaded, "%v; use another node, or see dgate-cli cluster status", err)
+	}
+	return nil
+}
+
+// readsData reports whether a response comes from the local copy of the data. Writes need a leader anyway, and the
+// endpoints about the node must work while it joins.
+func (c *call) readsData(e endpoint) bool {
+	segments, _ := splitPath(c.r.URL)
+	if len(segments) == 0 {
+		return false
+	}
+	switch segments[0] {
+	case "api", "history", "candidate", "candidates":
+		dryRun, _ := c.flag("dryRun") // the endpoint reports an invalid value
+		return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == reads || dryRun
+	}
+	return has(segments, "cluster", "backup")
+}
