@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -45,7 +47,7 @@ func (a *App) backupOptions() (backup.Options, error) {
 	var errs [4]error
 	if b.Dir == "" {
 		errs[0] = errors.New("backup: dir is required")
-	} else {
+	} else if errs[0] = checkBackupDir(caddy.NewReplacer().ReplaceKnown(b.Dir, "")); errs[0] == nil {
 		options.Dir, errs[0] = node.Directory("backup", b.Dir)
 	}
 	if options.Interval < time.Second {
@@ -60,11 +62,25 @@ func (a *App) backupOptions() (backup.Options, error) {
 	return options, errors.Join(errs[:]...)
 }
 
+// checkBackupDir rejects values that are valid directory names, but were not meant as such.
+func checkBackupDir(dir string) error {
+	if scheme, _, isURL := strings.Cut(dir, "://"); isURL { // the rest may have a password
+		return fmt.Errorf("backup takes a local directory, not a URL (%s://): mount the storage, or copy the files there", scheme)
+	}
+	if slices.Contains([]string{"off", "false", "no", "none", "on", "true", "yes"}, strings.ToLower(dir)) {
+		return fmt.Errorf("backup takes a directory, not %q: remove the option to disable backups, or write ./%s for a directory of that name", dir, dir)
+	}
+	return nil
+}
+
 // unmarshalBackup reads the option backup.
 func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 	b := new(Backup)
 	if !d.AllArgs(&b.Dir) || b.Dir == "" {
 		return nil, d.Err("backup takes one directory, and an optional block with interval and keep")
+	}
+	if err := checkBackupDir(b.Dir); err != nil {
+		return nil, d.WrapErr(err)
 	}
 	b.Dir = handlers.Beside(d, b.Dir)
 	var once handlers.Once

@@ -90,12 +90,19 @@ func (s *Scheduler) update(change func(*Status)) {
 // Run makes backups until ctx is done.
 func (s *Scheduler) Run(ctx context.Context) {
 	var known series
+	var applied Options
 	for {
 		var timer <-chan time.Time
 		if options := s.Status().Options; options.Dir != "" {
 			if files := (series{options.Dir, s.source.ID()}); files != known {
 				known = files
 				s.resume(files)
+			}
+			if options != applied {
+				applied = options
+				if err := known.trim(time.Now(), options.Keep); err != nil {
+					s.logger().Warn("cannot delete surplus backups before the next one is written", zap.Error(err))
+				}
 			}
 			timer = time.After(min(s.step(ctx, known, options), longestPause))
 		}

@@ -203,3 +203,25 @@ func TestReconfigure(t *testing.T) {
 		expectFiles(t, other, at("000002"))
 	})
 }
+
+func TestLowerKeepFreesAFullDisk(t *testing.T) {
+	for name, damaged := range map[string]bool{"intact": false, "damaged": true} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
+				s, _ := start(t, source, dir)
+				pass(time.Hour)
+				source.set(nil, true, syscall.ENOSPC)
+				want := []string{at("010000")}
+				if damaged {
+					want = append(want, at("000000"))
+					if err := os.Truncate(s.Status().Last.Path, 10); err != nil {
+						t.Fatal(err)
+					}
+				}
+				s.Configure(Options{Dir: dir, Interval: time.Hour, Keep: 1})
+				synctest.Wait()
+				expectFiles(t, dir, want...)
+			})
+		})
+	}
+}

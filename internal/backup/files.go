@@ -105,6 +105,21 @@ func (s series) prune(last File, keep int) error {
 	return err
 }
 
+// trim is prune without a new backup, so that a lower keep frees a full disk. It deletes nothing unless all the files
+// that remain verify.
+func (s series) trim(now time.Time, keep int) error {
+	files, _ := s.list(now) // add reports an unusable directory
+	if len(files) <= keep {
+		return nil
+	}
+	for _, file := range files[:keep] {
+		if _, err := verify(file.Path); err != nil {
+			return err
+		}
+	}
+	return s.prune(files[0], keep)
+}
+
 // verify makes the checks of a restore, and returns the file's size.
 func verify(path string) (int64, error) {
 	f, err := os.Open(filepath.Clean(path))
