@@ -44,7 +44,8 @@ services:
     volumes:
       - secrets:/run/secrets/dgate:ro
     healthcheck:
-      # Fails until the node has the cluster's data.
-      test: [CMD, caddy, dgate, namespace, get, default]
+      # /dgate/readyz: fails without a leader, so an upgrade stops at a node that cannot rejoin. The load balancer
+      # has its own check, and keeps using such a node.
+      test: [CMD, caddy, dgate, cluster, ready]
       interval: 10s
       start_period: 2m

@@ -20,6 +20,10 @@ service:
   # Local preserves the client's IP address with the types LoadBalancer and NodePort.
   externalTrafficPolicy: Local
 
+# How long a stopping pod fails its probes but still serves requests. Make it longer than your load balancer needs
+# to stop using a pod, often 30 to 60 seconds in a cloud. The pod is killed 55 seconds after that.
+shutdownDelaySeconds: 5
+
 # Serves the routes on port 443, with automatic certificates for stored domains, and redirects port 80 there.
 https:
   enabled: false

@@ -193,21 +193,33 @@ func TestChartOptions(t *testing.T) {
 	})
 }
 
+func TestChartRendersValues(t *testing.T) {
+	out, err := run("helm", "template", "dgate", chart, "--set", "shutdownDelaySeconds=45,storage.size=1.5Gi")
+	check(t, err)
+	for _, want := range []string{"shutdown_delay 45s\n", "terminationGracePeriodSeconds: 100\n", "storage: 1.5Gi"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the manifests lack %q", want)
+		}
+	}
+}
+
 func TestChartRejectsInvalidValues(t *testing.T) {
 	for values, message := range map[string]string{
-		"replicas=2":                    "replicas",
-		"replicas=0":                    "replicas",
-		"replicas=7":                    "replicas",
-		"replicaCount=3":                "replicaCount",
-		"image.tag=1":                   "tag",
-		"service.type=ExternalName":     "type",
-		"storage.size=10":               "size",
-		"storage.size=10m":              "size",
-		"backup.interval=daily":         "interval",
-		"backup.keep=0":                 "keep",
-		"resources.limit.memory=1Gi":    "limit",
-		"existingSecret=My Secret":      "existingSecret",
-		"caddyfile.tls=issuer internal": "https.enabled",
+		"replicas=2":                                   "replicas",
+		"replicas=0":                                   "replicas",
+		"replicas=7":                                   "replicas",
+		"replicaCount=3":                               "replicaCount",
+		"image.tag=1":                                  "tag",
+		"service.type=ExternalName":                    "type",
+		"storage.size=10":                              "size",
+		"storage.size=10m":                             "size",
+		"storage.size=0.0Gi":                           "size",
+		"shutdownDelaySeconds=30s":                     "shutdownDelaySeconds",
+		"backup.interval=daily":                        "interval",
+		"backup.keep=0":                                "keep",
+		"resources.limit.memory=1Gi":                   "limit",
+		"existingSecret=My Secret":                     "existingSecret",
+		"caddyfile.tls=issuer internal":                "https.enabled",
 		"backup.enabled=false,backup.existingClaim=it": "backup.enabled",
 	} {
 		t.Run(values, func(t *testing.T) {

@@ -259,4 +259,21 @@ func TestComposeCluster(t *testing.T) {
 			}
 		}
 	})
+
+	t.Log("a node that has left is unhealthy, and gets no admin requests")
+	_, err := p.container("dgate3").exec("caddy", "dgate", "cluster", "leave")
+	check(t, err)
+	eventually(t, "dgate3 to be unhealthy", func() error {
+		if p.healthcheck("dgate3") == nil {
+			return errors.New("it is healthy")
+		}
+		return nil
+	})
+	admin, _ := g.admin()
+	eventually(t, "the load balancer to skip dgate3", func() (err error) {
+		for range 30 {
+			err = errors.Join(err, request(t.Context(), "GET", admin+"/dgate/readyz/traffic", nil, "", nil))
+		}
+		return err
+	})
 }

@@ -79,6 +79,7 @@ func TestMonitoring(t *testing.T) {
 		t.Helper()
 		slices.Sort(want)
 		eventually(t, "the alerts", func() error {
+			traffic() // DGateHighErrorRate needs a minimum
 			var got []string
 			for _, labels := range query(t, "count by (alertname) (ALERTS)") {
 				got = append(got, labels["alertname"])

@@ -11,6 +11,17 @@ groups:
           summary: "Prometheus cannot scrape {{ $labels.instance }}."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenodedown
 
+      # The first line also finds a job whose targets have disappeared, as those of deleted pods do.
+      - alert: DGateClusterDown
+        expr: |
+          (max by (job) (max_over_time(dgate_cluster_is_member[1h])) or max by (job) (up{job=~"dgate.*"}) == 0)
+          unless on (job) dgate_cluster_is_member == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "No member of {{ $labels.job }} is running."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclusterdown
+
       - alert: DGateMetricsAbsent
         expr: absent(dgate_cluster_has_leader)
         for: 10m
@@ -38,7 +49,7 @@ groups:
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenotmember
 
       - alert: DGateNoLeader
-        expr: dgate_cluster_has_leader == 0
+        expr: dgate_cluster_has_leader == 0 unless on (job, instance) dgate_cluster_is_member == 0
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -108,6 +119,7 @@ groups:
         expr: |
           sum by (job, namespace, route) (rate(dgate_requests_total{code=~"5.."}[5m]))
           / sum by (job, namespace, route) (rate(dgate_requests_total[5m])) > 0.05
+          and sum by (job, namespace, route) (increase(dgate_requests_total[5m])) >= 10
         for: 10m
         labels: { severity: critical }
         annotations:

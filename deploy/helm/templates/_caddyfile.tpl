@@ -32,7 +32,7 @@ pod beyond that number finds no snippet and does not start.
 {
 	admin unix//tmp/admin.sock
 	persist_config off
-	shutdown_delay 5s
+	shutdown_delay {{ int .Values.shutdownDelaySeconds }}s
 	grace_period 20s
 	http_port 8080
 	https_port 8443

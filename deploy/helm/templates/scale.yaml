@@ -30,6 +30,11 @@ metadata:
 spec:
   backoffLimit: 2
   template:
+    metadata:
+      # For a NetworkPolicy. The name differs from that of the nodes, or the Services and the budget would select this pod.
+      labels:
+        app.kubernetes.io/name: dgate-leave
+        app.kubernetes.io/instance: {{ .Release.Name | quote }}
     spec:
       {{- include "dgate.pod" . | nindent 6 }}
       restartPolicy: Never

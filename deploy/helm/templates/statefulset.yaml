@@ -31,7 +31,7 @@ spec:
     spec:
       {{- include "dgate.pod" . | nindent 6 }}
       # shutdown_delay, grace_period, and time to close the store.
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add (int .Values.shutdownDelaySeconds) 55 }}
       affinity:
         {{- with .Values.affinity }}
         {{- toYaml . | nindent 8 }}

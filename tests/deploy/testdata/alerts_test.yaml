@@ -17,6 +17,33 @@ tests:
               summary: Prometheus cannot scrape a.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenodedown
 
+  - name: DGateClusterDown for each job that is unreachable, gone or joining, but not while one member runs
+    interval: 1m
+    input_series:
+      - { series: 'up{job="dgate", instance="a"}', values: 1x20 }
+      - { series: 'up{job="dgate", instance="b"}', values: 0x20 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="a"}', values: 1x20 }
+      - { series: 'up{job="dgate-unreachable", instance="a"}', values: 1x5 0x15 }
+      - { series: 'dgate_cluster_is_member{job="dgate-gone", instance="a"}', values: 1x5 stale }
+      - { series: 'dgate_cluster_is_member{job="dgate-joining", instance="a"}', values: 1x5 0x15 }
+    alert_rule_test:
+      - { alertname: DGateClusterDown, eval_time: 7m }
+      - alertname: DGateClusterDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: dgate-unreachable }
+            exp_annotations:
+              summary: No member of dgate-unreachable is running.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclusterdown
+          - exp_labels: { severity: critical, job: dgate-gone }
+            exp_annotations:
+              summary: No member of dgate-gone is running.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclusterdown
+          - exp_labels: { severity: critical, job: dgate-joining }
+            exp_annotations:
+              summary: No member of dgate-joining is running.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateclusterdown
+
   - name: DGateMetricsAbsent, but not for a cluster that reports
     interval: 1m
     input_series:
@@ -65,11 +92,14 @@ tests:
               summary: a is not an active member of its cluster.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenotmember
 
-  - name: DGateNoLeader, but not for an election
+  - name: DGateNoLeader, but not for an election, or a node that is no member
     interval: 1m
     input_series:
       - { series: 'dgate_cluster_has_leader{job="dgate", instance="a"}', values: 0x10 }
       - { series: 'dgate_cluster_has_leader{job="dgate", instance="b"}', values: 1 1 1 0 1x6 }
+      - { series: 'dgate_cluster_has_leader{job="dgate", instance="c"}', values: 0x10 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="a"}', values: 1x10 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="c"}', values: 0x10 }
     alert_rule_test:
       - { alertname: DGateNoLeader, eval_time: 1m }
       - alertname: DGateNoLeader
@@ -194,13 +224,14 @@ tests:
               summary: a cannot compile some stored resources.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateroutingtableoutdated
 
-  - name: DGateHighErrorRate, but not for 4xx responses or rare errors
+  - name: DGateHighErrorRate, but not for 4xx responses, rare errors or rare requests
     interval: 1m
     input_series:
       - { series: 'dgate_requests_total{job="dgate", instance="a", namespace="shop", route="pay", code="502"}', values: 0+10x30 }
       - { series: 'dgate_requests_total{job="dgate", instance="b", namespace="shop", route="pay", code="200"}', values: 0+90x30 }
       - { series: 'dgate_requests_total{job="dgate", instance="a", namespace="shop", route="cart", code="500"}', values: 0+1x30 }
       - { series: 'dgate_requests_total{job="dgate", instance="a", namespace="shop", route="cart", code="404"}', values: 0+99x30 }
+      - { series: 'dgate_requests_total{job="dgate", instance="a", namespace="shop", route="idle", code="500"}', values: 0+1x30 }
     alert_rule_test:
       - { alertname: DGateHighErrorRate, eval_time: 9m }
       - alertname: DGateHighErrorRate
