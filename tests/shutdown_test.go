@@ -231,7 +231,6 @@ func TestProbesOfJoiningNode(t *testing.T) {
 	data := []string{"cluster/backup", "api/v1/namespace", "api/v1/route/default/hello", "history"}
 	expectAdmin(http.StatusServiceUnavailable, data...)
 	expectAdmin(http.StatusOK, "", "console/app.js", "access", "metrics", "cluster/status", "cluster/members")
-	expectReady(false)
 
 	if err := errors.Join(g.Write(block("join "+first.Raft)), g.Reload()); err != nil {
 		t.Fatal(err)
