@@ -27,12 +27,12 @@ type Attempt struct {
 // copy of the request.
 func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
-	extra, answered, held := state.Extra(), state.Answered, &heldResponse{ResponseWriter: w, request: r, earlier: state.Fault}
+	extra, outer, held := state.Extra(), state.Answered, &heldResponse{ResponseWriter: w, request: r, earlier: state.Fault}
 	extra.Service, extra.RetryOn = a.Service, nil
-	defer func() { state.Answered = answered }()
+	defer func() { state.Answered = outer }()
 	state.Answered = func(res *http.Response, err error) {
-		if answered != nil {
-			answered(res, err)
+		if outer != nil {
+			outer(res, err)
 		}
 		switch {
 		case err != nil:
