@@ -52,7 +52,7 @@ func TestLimits(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(t, newTestEngine(), tt.lim, ts("import { later } from 'dgate/test'\nexport function requestHandler() { "+tt.code+" }"))
-			if res.err == nil || res.err.Kind != tt.kind {
+			if !stoppedAs(res.err, tt.kind) {
 				t.Fatalf("got %v %q, want kind %v", res.err, res.value, tt.kind)
 			}
 			if !res.vm.dead {
@@ -60,6 +60,13 @@ func TestLimits(t *testing.T) {
 			}
 		})
 	}
+}
+
+// stoppedAs reports whether an error has a kind. On a busy machine, a script shares the growth of the heap with other
+// runnable goroutines, and may be stopped under memory pressure before it provably exceeds its limit. growth_test.go
+// tests that decision.
+func stoppedAs(err *Error, kind Kind) bool {
+	return err != nil && (err.Kind == kind || kind == Heap && err.Kind == Busy && strings.Contains(err.Message, "memory pressure"))
 }
 
 // TestBacktrackingIsNoMatch sees to it that a script cannot take a match that

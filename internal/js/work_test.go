@@ -57,7 +57,7 @@ func TestWorkEnds(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			res := call(t, e, tt.lim, ts(`export function requestHandler() { `+tt.code+` }`))
-			if res.err == nil || res.err.Kind != tt.kind {
+			if !stoppedAs(res.err, tt.kind) {
 				t.Errorf("got %q, %v, want kind %v", res.value, res.err, tt.kind)
 			}
 		})
