@@ -252,3 +252,18 @@ func TestStatsRespectNamespaces(t *testing.T) {
 		}
 	}
 }
+
+func TestStatsOmitFieldNames(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	closed := fields{"additionalProperties": false}
+	g.route("strict", "", `export const requestHandler = () => {}`, use(with("validate", fields{"body": closed, "cookies": closed})))
+	header := http.Header{"Content-Type": {"application/json"}}
+	g.do(harness.Request{Method: http.MethodPost, URL: "/strict", Header: header, Body: strings.NewReader(`{"hidden": 1}`)})
+	g.do(harness.Request{URL: "/strict", Header: http.Header{"Cookie": {"hidden=1"}}})
+	for _, e := range g.awaitFailures("route=strict", 2) {
+		if !strings.Contains(e.Reason, ".… is not a property") || strings.Contains(e.Reason, "hidden") {
+			t.Errorf("reason: %s", e.Reason)
+		}
+	}
+}

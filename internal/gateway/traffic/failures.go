@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -14,10 +15,13 @@ const (
 	MaxFailures = 1000
 	// floodSize is the size above which a group loses its entries before all others.
 	floodSize = 50
+	// floodSamples is the number of older entries that a flood keeps beside its newest ones. The first floodStart of
+	// them are its first entries.
+	floodSamples, floodStart = 40, 3
 )
 
 // failureLog keeps the last failed requests. When it is full, an entry is evicted from the class that has more than
-// half of them: 4xx, or all others. Within the class, it is the oldest of the largest flood, or else the oldest.
+// half of them: 4xx, or all others. Within the class, it is one of the largest flood, or else the oldest.
 type failureLog struct {
 	mu      sync.Mutex
 	classes [2]class
@@ -43,11 +47,13 @@ type groupKey struct {
 type group struct {
 	key            groupKey
 	oldest, newest *entry
-	size           int
+	samples        []*entry // older than the queue, oldest first
+	size           int      // of both
 }
 
 type entry struct {
 	event        tail.Event
+	end          int64 // of the request, in milliseconds since the epoch
 	group        *group
 	older, newer *entry // in its class
 	next         *entry // in its group
@@ -111,7 +117,7 @@ func (l *failureLog) add(event *tail.Event) {
 	if l.spare = nil; e == nil {
 		e = new(entry)
 	}
-	e.event, e.group = own, g
+	e.event, e.end, e.group = own, own.End().UnixMilli(), g
 	c.push(e)
 	l.added++
 	if l.classes[0].size+l.classes[1].size <= MaxFailures {
@@ -152,8 +158,8 @@ func (c *class) evict() *entry {
 			g = flood
 		}
 	}
-	e := g.oldest
-	if g.oldest, g.size = e.next, g.size-1; g.size == floodSize {
+	e := g.take()
+	if g.size--; g.size == floodSize {
 		c.floods = slices.DeleteFunc(c.floods, func(flood *group) bool { return flood == g })
 	}
 	if c.size--; e.older == nil {
@@ -166,6 +172,25 @@ func (c *class) evict() *entry {
 	} else {
 		e.newer.older = e.older
 	}
+	return e
+}
+
+// take removes the oldest entry. A flood instead gives up the sample that follows its predecessor most closely for its
+// age, so that it keeps the first failure after a pause, and others spread over time.
+func (g *group) take() *entry {
+	flood := g.size > floodSize
+	for len(g.samples) == 0 || flood && len(g.samples) <= floodSamples {
+		g.samples, g.oldest = append(g.samples, g.oldest), g.oldest.next
+	}
+	chosen, least := 0, math.Inf(1)
+	for i := floodStart; flood && i < len(g.samples); i++ {
+		end := g.samples[i].end
+		if gap := float64(end-g.samples[i-1].end) / float64(max(g.newest.end-end, 1)); gap <= least {
+			chosen, least = i, gap
+		}
+	}
+	e := g.samples[chosen]
+	g.samples = slices.Delete(g.samples, chosen, chosen+1)
 	return e
 }
 

@@ -40,7 +40,7 @@ func TestFloodsKeepOtherFailures(t *testing.T) {
 	}
 }
 
-// The log stays full, always has the newest failure, and has the newest ones of each group without gaps.
+// The log stays full, always has the newest failure, and has the newest ten of each group without gaps.
 func TestFailureLogInvariants(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	var log failureLog
@@ -59,13 +59,35 @@ func TestFailureLogInvariants(t *testing.T) {
 		}
 		for j := range slices.Backward(events) {
 			key := fmt.Sprint(events[j].Status, " ", events[j].Route)
-			if want := fmt.Sprint(counts[key] - seen[key]); events[j].Path != want {
+			if want := fmt.Sprint(counts[key] - seen[key]); seen[key] < floodSize-floodSamples && events[j].Path != want {
 				t.Fatalf("after %d: number %s of %s, want %s", i, events[j].Path, key, want)
 			}
 			seen[key]++
 		}
 		if len(log.groups) != len(seen) {
 			t.Fatalf("after %d: %d groups, want %d", i, len(log.groups), len(seen))
+		}
+	}
+}
+
+// Two failures a second for an hour, after a day of occasional ones or none.
+func TestFloodKeepsItsStart(t *testing.T) {
+	for _, earlier := range []int64{0, 100} {
+		var log failureLog
+		for i := range earlier {
+			log.add(&tail.Event{Status: 500, Time: unix(epoch - (earlier-i)*800)})
+		}
+		for i := range int64(7200) {
+			log.add(&tail.Event{Status: 500, Time: unix(epoch + i/2)})
+		}
+		events := log.list(func(e *tail.Event) bool { return e.Time.Unix() >= epoch })
+		if first := events[0].Time.Unix() - epoch; first != 0 {
+			t.Errorf("after %d earlier failures: the first record is of second %d", earlier, first)
+		}
+		for i := 1; i < len(events); i++ {
+			if gap := events[i].Time.Sub(events[i-1].Time); gap.Minutes() > 15 {
+				t.Errorf("after %d earlier failures: no record for %v", earlier, gap)
+			}
 		}
 	}
 }
@@ -82,6 +104,14 @@ func TestRedact(t *testing.T) {
 		`no such key: s3cret value`:                            `no such key: …`,
 		`bad token s3cret-token`:                               `bad token …`,
 		`the limit of 1 requests`:                              `the limit of 1 requests`,
+		`body.s3cret is not a property`:                        `body.… is not a property`,
+		`cookies["s3cret \" is required"][0] must be a string`: `cookies.… must be a string`,
+		`body must match: (1) a"b, body["s3cret"].x is bad`:    `body must match: (1) a"…"`,
+		`body must match: (1) body.s3cret is bad; (2) body.b`:  `body must match: (1) body.… is bad; (2) body.…`,
+		`query.page is required`:                               `query.page is required`,
+		`body.s3cret[1].id is required`:                        `body.….id is required`,
+		`headers.content-type must be JSON`:                    `headers.content-type must be JSON`,
+		`lookup query.a.test: no such host`:                    `lookup query.a.test: no such host`,
 		`long ` + strings.Repeat("s3cret", 1000):               `long …`,
 	} {
 		if got := Redact(reason, "page=1&key=s3cret+value&%zz", header); got != want {

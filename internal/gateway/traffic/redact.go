@@ -20,13 +20,21 @@ var (
 	quoted   = regexp.MustCompile(`"(?:[^"\\]|\\.)*(?:"|\\?$)|\B'.*?(?:'\B|$)`)
 	urlQuery = regexp.MustCompile(`\?[^\s"]+`)
 	userInfo = regexp.MustCompile(`://[^\s/]*@`)
+
+	// violation matches the start of a reason of the policy validate, and field matches each field that it names.
+	violation = regexp.MustCompile(`^(?:body|query|headers|cookies)[ .\[]`)
+	field     = regexp.MustCompile(`\b(body|query|headers|cookies)((?:\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])*)(\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])( is required)?`)
 )
 
 // Redact removes from an error message what may come from a request or a response: quoted strings other than URLs, the
-// queries and user information of URLs, and the values in the query and the Authorization header of the request.
+// queries and user information of URLs, the values in the query and the Authorization header of the request, and the
+// names of invalid fields.
 func Redact(reason, query string, header http.Header) string {
 	if len(reason) > maxScanned {
 		reason = reason[:strings.LastIndexByte(reason[:maxScanned], ' ')+1] + hidden
+	}
+	if violation.MatchString(reason) {
+		reason = field.ReplaceAllStringFunc(reason, hideField)
 	}
 	if strings.IndexByte(reason, '"') >= 0 || strings.IndexByte(reason, '\'') >= 0 {
 		reason = quoted.ReplaceAllStringFunc(reason, func(s string) string {
@@ -59,6 +67,20 @@ func Redact(reason, query string, header http.Header) string {
 		reason = hide(reason, value[strings.IndexByte(value, ' ')+1:])
 	}
 	return reason
+}
+
+// hideField removes the names that a client may have chosen from a match of field. The name of a missing field comes
+// from the schema.
+func hideField(match string) string {
+	groups := field.FindStringSubmatch(match)
+	part, parents, name, required := groups[1], groups[2], groups[3], groups[4]
+	switch {
+	case match == "headers.content-type", required != "" && parents == "":
+		return match
+	case required != "":
+		return part + "." + hidden + name + required
+	}
+	return part + "." + hidden
 }
 
 func hide(reason, value string) string {
