@@ -230,4 +230,6 @@ func TestOverviewChart(t *testing.T) {
 	p.show("#/overview/15m")
 	p.await(`!!document.querySelector(".marker.canary")`)
 	p.see(".recent", "canary")
+	p.press(".recent .entry", "canary")
+	p.see(`.inspector a[href="#/candidate"]`, "Open Candidate")
 }

@@ -37,8 +37,8 @@ function mostFrequent(values: (string | undefined)[]): string {
   return top.map(([value, n]) => (n === values.length ? value : `${value} (${n})`)).join(", ") + more;
 }
 
-/** A button that summarizes a cause: what failed, why, for whom and when. */
-export function causeEntry(cause: Cause, open: (seen: Seen) => void): HTMLElement {
+/** A button that summarizes a cause: what failed, why, for whom and when. If `partial`, records are missing. */
+export function causeEntry(cause: Cause, partial: boolean, open: (seen: Seen) => void): HTMLElement {
   const [last] = cause,
     callers = mostFrequent(cause.map(caller));
   const line = (name: string, value: Child) => value && h("small", {}, `${name} `, h("b", {}, value));
@@ -62,24 +62,48 @@ export function causeEntry(cause: Cause, open: (seen: Seen) => void): HTMLElemen
     line("Canary", last.canary),
     callers ? line("Consumer", callers) : line("Client", mostFrequent(cause.map((seen) => seen.client))),
     line("Path", mostFrequent(cause.map((seen) => seen.path))),
-    h("small", {}, [...new Set([clock(cause.at(-1)!.time), clock(last.time)])].join(" to ")),
+    h("small", {}, partial && "Stored details: ", [...new Set([clock(cause.at(-1)!.time), clock(last.time)])].join(" to ")),
   );
 }
 
 /** What is known about a failure: a stored request, or only the route or service that counted it. */
 export type Suspect = Partial<Seen>;
 
-/** Returns a test for transactions that change the route of a failure, its service, modules, consumer or canary. */
+/** The fields of a route, service or namespace that name what it depends on. */
+interface Uses {
+  service?: string;
+  modules?: string[];
+  use?: { module?: string }[];
+}
+
+/**
+ * Returns a test for transactions that change the route of a failure, its service, modules, consumer or canary. For a
+ * rejection by a policy, so do changes to the namespace, to the secrets that policies name, and to credentials.
+ */
 export async function involving(seen: Suspect, signal: AbortSignal): Promise<(t: Transaction) => boolean> {
-  const route: { service?: string; modules?: string[]; use?: { module?: string }[] } = seen.route
-    ? await data<object>(api("route", seen.namespace!, seen.route), { signal }).catch(() => ({})) // it may be deleted
-    : {};
+  const { namespace = "", policy } = seen;
+  if (seen.canary) return (t) => !!t.canary && (t.canary.namespace || namespace) === namespace;
+  const load = (kind: string, ...path: string[]): Promise<Uses> =>
+    data<Uses>(api(kind, ...path), { signal }).catch(() => ({})); // it may be deleted
+  const route = seen.route ? await load("route", namespace, seen.route) : {};
   const names: Record<string, (string | undefined)[]> = {
     route: [seen.route],
     service: [seen.service, route.service],
     module: [seen.module, ...(route.modules ?? []), ...(route.use ?? []).map((step) => step.module)],
     consumer: [seen.consumer],
+    namespace: policy ? [namespace] : [],
   };
-  if (seen.canary) return (t) => !!t.canary && (t.canary.namespace || seen.namespace) === seen.namespace;
-  return (t) => t.changes.some(({ kind, key }) => key.namespace === seen.namespace && names[kind]?.includes(key.name));
+  const rejected = !!policy && [401, 403, 503].includes(seen.status!);
+  const inherited = rejected
+    ? await Promise.all([load("namespace", namespace), route.service ? load("service", namespace, route.service) : {}])
+    : [];
+  const steps = JSON.stringify([route, ...inherited].map((owner: Uses) => owner.use));
+  const affects = ({ kind, key, action }: Transaction["changes"][number]) => {
+    if (names[kind]?.includes(key.name)) return true;
+    if (!rejected) return false;
+    if (kind === "secret") return steps.includes(JSON.stringify(key.name));
+    // A request with a key that is no longer valid has no consumer.
+    return (kind === "key" || kind === "consumer") && action !== "created" && !seen.consumer && policy.endsWith("-auth");
+  };
+  return (t) => t.changes.some((c) => (c.key.namespace ?? c.key.name) === namespace && affects(c));
 }

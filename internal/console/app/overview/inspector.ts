@@ -1,22 +1,28 @@
 import { periodText } from "../shared/axes.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
-import { ended, Filter, type Period, periodQuery, periodSegment } from "../shared/filter.ts";
-import { amount, count } from "../shared/format.ts";
+import { Filter, type Period, periodQuery, periodSegment } from "../shared/filter.ts";
+import { amount, clock, count } from "../shared/format.ts";
 import type { Marker } from "../shared/markers.ts";
-import { errors, type Failures, type Query, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
+import {
+  type Counts,
+  errors,
+  type Failures,
+  type Query,
+  type Ranking,
+  stats,
+  type TimeSeries,
+} from "../shared/metrics.ts";
 import type { Seen } from "../shared/stream.ts";
 import { changePanel, type Transaction } from "../views/transaction.ts";
 import { requestPanel } from "../views/request.ts";
 import { type Cause, causeEntry, causes, involving, type Suspect } from "./causes.ts";
 import { changeList, type ChangeLog } from "./changes.ts";
+import { onset } from "./onset.ts";
 import { ranking } from "./ranking.ts";
 
 /** How many causes the panel lists, and how many changes of a marker. */
 const maxCauses = 10,
   maxChanges = 200;
-
-/** Counts are sampled, so a stalled node can count a request in a neighbouring step: this many milliseconds away. */
-const skew = 20_000;
 
 export interface InspectorOptions {
   log: ChangeLog;
@@ -111,12 +117,11 @@ export class Inspector {
   ): Promise<Child[]> {
     const query: Query = { ...new Filter(subject).query, ...periodQuery(period) },
       { namespace, route, service } = query;
-    const load = (of: Period) => stats<Failures>("failures", { ...query, ...periodQuery(of), limit: "1000" }, signal);
-    const [exact, { total }] = await Promise.all([load(period), stats<TimeSeries>("", query, signal)]);
-    const searched =
-      exact.events.length + exact.more < errors(total) ? { from: period.from - skew, to: period.to + skew } : period;
-    const { events, missing } = searched === period ? exact : await load(searched);
-    fill(links, ...actions(searched, period, subject));
+    const [{ events, missing }, { total }] = await Promise.all([
+      stats<Failures>("failures", { ...query, limit: "1000" }, signal),
+      stats<TimeSeries>("", query, signal),
+    ]);
+    fill(links, ...actions(period, subject));
     const groups = causes(events),
       failed = groups[0]?.[0];
     // Nodes drop the details of old failures, but their counts still name the routes.
@@ -125,8 +130,12 @@ export class Inspector {
     const worst = counted?.rows.find((row) => row.name && errors(row) > 0);
     const suspect: Suspect | undefined =
       worst && (!failed || (failed.status! < 500 && worst.status["5xx"] > 0))
-        ? { namespace: worst.namespace, route: worst.name }
-        : (failed ?? (subject ? { namespace, route, service } : undefined));
+        ? { namespace: worst.namespace, route: worst.name, status: typicalStatus(worst) }
+        : (failed ?? (subject ? { namespace, route, service, status: typicalStatus(total) } : undefined));
+    const began =
+      suspect && (failed || partial)
+        ? await onset(suspect, suspect === failed ? groups[0] : undefined, period, signal)
+        : undefined;
     const table = ranking("route", (term) => this.showPeriod(period, term));
     if (counted) table.draw(counted);
     const openRequest = (seen: Seen) =>
@@ -135,7 +144,7 @@ export class Inspector {
         back,
       );
     const list = (some: Cause[]) =>
-      h("ul", { class: "entries causes" }, ...some.map((cause) => h("li", {}, causeEntry(cause, openRequest))));
+      h("ul", { class: "entries causes" }, ...some.map((cause) => h("li", {}, causeEntry(cause, partial, openRequest))));
     return [
       missing.length > 0 && h("p", { class: "warn" }, `Missing: the requests of ${missing.join(", ")}.`),
       h("h3", {}, "Failed requests"),
@@ -159,26 +168,42 @@ export class Inspector {
           groups.length > maxCauses && h("p", { class: "muted" }, "List the requests to see the others."),
         ),
       h("h3", {}, "Changes before"),
-      await this.changesBefore(suspect === failed && failed ? ended(failed) : period.to, suspect, signal, back),
+      began !== undefined &&
+        h("p", { class: "muted began" }, `The failures had begun by ${clock(new Date(began).toISOString())}.`),
+      await this.changesBefore(began ?? period.to, period.to, suspect, signal, back),
     ];
   }
 
-  /** Lists the last changes before a time, beginning with the last one that involves the suspect. */
+  /**
+   * Lists the last changes before failures began, first the last one that involves the suspect. Those that involve it
+   * between then and `end` follow.
+   */
   private async changesBefore(
+    began: number,
     end: number,
     suspect: Suspect | undefined,
     signal: AbortSignal,
     back: () => void,
   ): Promise<HTMLElement> {
-    const before = this.options.log.all.filter((t) => Date.parse(t.time) <= end);
-    const involved = suspect && before.find(await involving(suspect, signal));
-    const listed = [...new Set([...(involved ? [involved] : []), ...before.slice(0, 3)])];
+    const all = this.options.log.all.filter((t) => Date.parse(t.time) < end),
+      before = all.filter((t) => Date.parse(t.time) <= began);
+    const involves = suspect ? await involving(suspect, signal) : () => false;
+    const involved = before.find(involves),
+      later = all.filter((t) => Date.parse(t.time) > began && involves(t)).slice(-3);
+    const listed = [...new Set([...(involved ? [involved] : []), ...before.slice(0, 3), ...later])];
     if (!listed.length)
       return h("p", { class: "muted" }, "See ", h("a", { href: href("history") }, "History"), " for older changes.");
     const note = (t: Transaction) =>
-      t === involved && h("span", { class: "badge" }, `last change that affects ${suspect!.route ?? suspect!.service}`);
+      t === involved
+        ? h("span", { class: "badge" }, `last change that affects ${suspect!.route ?? suspect!.service}`)
+        : later.includes(t) && h("span", { class: "badge" }, "after the failures began");
     return changeList(listed, (index) => this.showChange(index, back), note);
   }
+}
+
+/** A status that stands for the failures among counts, server errors first. */
+function typicalStatus({ status, throttled }: Counts): number {
+  return status["5xx"] ? 500 : throttled * 2 > status["4xx"] ? 429 : 400;
 }
 
 /** A period with some context: at least five minutes around its middle. */
@@ -187,11 +212,11 @@ function widened({ from, to }: Period): Period {
   return { from: from - margin, to: to + margin };
 }
 
-/** Links to the requests of the period that was searched, to its charts, and to the subject's page. */
-function actions(searched: Period, period: Period, subject: string): Child[] {
+/** Links to the requests of the period, to its charts, and to the subject's page. */
+function actions(period: Period, subject: string): Child[] {
   const action = (text: string, ...path: string[]) => h("a", { class: "button", href: href(...path) }, text);
   return [
-    action("List the requests", "live", subject, periodSegment(searched)),
+    action("List the requests", "live", subject, periodSegment(period)),
     action(subject ? "Show its charts" : "Zoom in", "overview", periodSegment(widened(period)), subject),
     subject && action(`Open the ${subject.split(":")[0]}`, ...subject.split(/[:/]/)),
   ];

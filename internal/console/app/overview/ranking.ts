@@ -1,4 +1,4 @@
-import { button, h } from "../shared/dom.ts";
+import { button, h, link } from "../shared/dom.ts";
 import { term } from "../shared/filter.ts";
 import { refill } from "../shared/focus.ts";
 import { amount, percent, took } from "../shared/format.ts";
@@ -32,7 +32,7 @@ export function ranking(
         { scope: "row" },
         r.name
           ? button(name, () => open(selects), { class: "as-link", "data-key": selects, title: name })
-          : h("span", { class: "muted" }, name),
+          : link(["live", `${r.namespace}/ no route`], name), // words of the reason, as no term selects these
       ),
       h("td", {}, amount(r.requests)),
       h("td", { class: r.status["5xx"] ? "bad" : "muted" }, amount(r.status["5xx"])),

@@ -1,13 +1,25 @@
 import { apply } from "../forms/change.ts";
 import { fill, h } from "../shared/dom.ts";
+import { list } from "../shared/store.ts";
 import type { Created } from "./firstrequest.ts";
 import { labelled } from "./input.ts";
+
+/** The first of api, api-2 and so on that no route or service has. */
+async function freeName(namespace: string): Promise<string> {
+  const lists = await Promise.all(["route", "service"].map((kind) => list(kind, namespace).catch(() => [])));
+  const taken = new Set(lists.flat().map((resource) => resource.name));
+  let name = "api";
+  for (let n = 2; taken.has(name); n++) name = `api-${n}`;
+  return name;
+}
 
 /** A form that creates a service and a route for an upstream URL. It replaces nothing. */
 export function upstreamForm(namespace: string, done: (created: Created) => void): HTMLElement {
   const url = h("input", { name: "url", required: true, inputmode: "url", placeholder: "http://localhost:9000" }),
     prefix = h("input", { name: "prefix", required: true, value: "/" }),
-    name = h("input", { name: "name", required: true, value: "api" });
+    name = h("input", { name: "name", required: true });
+  name.defaultValue = "api";
+  void freeName(namespace).then((free) => (name.defaultValue = free)); // what was typed meanwhile stays
   const submit = h("button", { class: "primary" }, "Create service and route"),
     error = h("p", { class: "bad problem", role: "alert" });
   const create = async () => {

@@ -84,9 +84,11 @@ export function candidate(): View {
     h(
       "div",
       { class: "filters" },
-      button("Abort", () => void end(`candidate?id=${r.id}`, "DELETE", "The candidate was aborted."), {
-        id: `abort-${r.id}`,
-      }),
+      button(
+        r.state === "aborted" ? "Dismiss" : "Abort",
+        () => void end(`candidate?id=${r.id}`, "DELETE", "The candidate was aborted."),
+        { id: `abort-${r.id}` },
+      ),
       button(
         "Promote",
         () => void end(`candidate/promote?id=${r.id}`, "POST", "The candidate was promoted. It is live."),

@@ -34,9 +34,10 @@ export function live([text = "", period]: string[]): View {
     clearInterval(timer);
     list.close();
   };
+  const note = h("span", { class: "muted" }, "Figures count only requests since the console was opened");
   return {
     title: "Live",
-    element: h("div", { class: "view live" }, head("Live"), graphs.element, bar, body),
+    element: h("div", { class: "view live" }, head("Live", note), graphs.element, bar, body),
     close,
   };
 }

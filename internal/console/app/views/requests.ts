@@ -38,7 +38,7 @@ export class RequestList {
   });
   private readonly stop = listen((added) => this.add(added));
   private readonly note = h("p", { class: "live-note muted", role: "status" });
-  private readonly stored = new StoredFailures(() => this.flow({}));
+  private readonly stored = new StoredFailures(() => this.paused || this.choose()); // also under the mouse
   private readonly period: Period | undefined;
   private filter = new Filter("");
   private connected = !problem;

@@ -85,6 +85,7 @@ function details(t: Transaction, reverted: () => void): Child[] {
       [date(t.time), t.author && `by ${author(t)}`, t.source && `via ${t.source}`].filter(Boolean).join(", "),
     ),
     t.canary && h("p", {}, title(canaryEvent(t))),
+    t.canary && h("p", { class: "links" }, link(["candidate"], "Open Candidate")),
     changes.length > 0 && changes.every((c) => mayWrite(c.key.namespace ?? c.key.name)) && revert,
     ...changeList(changes),
   ];

@@ -1,0 +1,65 @@
+package browser
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// The panel of a route begins with the change that its failures followed.
+func TestOverviewBlame(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	const key = "globex-0123456789abcdefgh"
+	upstream := harness.NewUpstream(t, "up", harness.HTTP).URL
+	put(t, c, "service/default/api", fmt.Sprintf(`{"urls": [%q]}`, upstream))
+	put(t, c, "service/default/shop", fmt.Sprintf(`{"urls": [%q]}`, upstream))
+	put(t, c, "module/default/prices", moduleOf(`export const requestModifier = () => {};`))
+	put(t, c, "secret/default/signing", `{"data": "0123456789abcdef0123456789abcdef"}`)
+	put(t, c, "consumer/default/globex", `{}`)
+	put(t, c, "key/default/globex", `{"consumer": "globex", "value": "`+key+`"}`)
+	put(t, c, "route/default/checkout", `{"paths": ["/checkout"], "methods": ["GET"], "service": "shop", "modules": ["prices"]}`)
+	put(t, c, "route/default/keyed", `{"paths": ["/keyed"], "methods": ["GET"], "service": "api", "use": [{"key-auth": {}}]}`)
+	put(t, c, "route/default/signed", `{"paths": ["/signed"], "methods": ["GET"], "service": "api", "use": [{"jwt": {"secret": "signing"}}]}`)
+
+	put(t, c, "key/default/globex", `{"consumer": "globex", "value": "`+key+`-new"}`)
+	put(t, c, "secret/default/signing", `{"data": "fedcba9876543210fedcba9876543210"}`)
+	put(t, c, "secret/default/unrelated", `{"data": "x"}`)
+	put(t, c, "module/default/prices", moduleOf(`export const requestModifier = () => { throw new Error("no price list"); };`))
+	send(t, c, 2, "/keyed", key, http.StatusUnauthorized)
+	send(t, c, 2, "/signed", "", http.StatusUnauthorized)
+	send(t, c, 1, "/nowhere", "", http.StatusNotFound)
+	send(t, c, 20, "/checkout", "", http.StatusInternalServerError)
+	put(t, c, "service/default/shop", fmt.Sprintf(`{"urls": [%q], "tags": ["harmless"]}`, upstream))
+	send(t, c, 1020, "/checkout", "", http.StatusInternalServerError)
+
+	p := openConsole(t, b, c.Site)
+	for route, change := range map[string]string{"keyed": "key default/globex", "signed": "secret default/signing", "checkout": "module default/prices"} {
+		p.press(".ranking.routes button", route)
+		p.see(".inspector .changes li:first-child", "changed "+change)
+		p.see(".inspector .changes li:first-child", "last change that affects "+route)
+	}
+	p.press(".ranking.routes button", "checkout")
+	p.see(".inspector .changes li:last-child", "changed service default/shop")
+	p.see(".inspector .changes li:last-child", "after the failures began")
+	p.see(".causes li", "Stored details")
+
+	// The mouse is on Live's list before the stored requests arrive.
+	p.run(`{
+		const send = fetch, held = new Promise((go) => (globalThis.release = go));
+		globalThis.fetch = async (url, options) => (url.pathname.endsWith("/failures") && await held, send(url, options));
+		"";
+	}`)
+	p.press(".ranking.routes a", "(no route)")
+	p.see(".live .head", "since the console was opened")
+	p.run(`(document.querySelector(".live .list-head + *").dispatchEvent(new PointerEvent("pointerenter", { pointerType: "mouse" })), "")`)
+	p.see(".live .pause", "Paused")
+	p.run(`(release(), "")`)
+	p.see(".live .row", "/nowhere")
+
+	p.show("#/overview/start")
+	p.await(`document.querySelector("[name=name]")?.value === "api-2"`)
+}
