@@ -184,7 +184,7 @@ func TestOverviewChart(t *testing.T) {
 	p.see(".axis-y span", "4")
 
 	// Markers that are close together share a button, and none is lost.
-	p.await(`[...document.querySelector(".markers").children].reduce((n, e) => n + (parseInt(e.ariaLabel) || 1), 0) >= 212`)
+	p.await(`[...document.querySelector(".markers").children].reduce((n, e) => n + (parseInt(e.ariaLabel.replace("99+ changes (", "")) || 1), 0) >= 212`)
 	p.await(`[...document.querySelectorAll(".markers")].every((lane) => [...lane.children].every((e) =>
 		!e.nextSibling || e.getBoundingClientRect().right <= e.nextSibling.getBoundingClientRect().left))`)
 	p.do(chromedp.Focus(`.marker[tabindex="0"]`), chromedp.KeyEvent(kb.Enter))

@@ -59,7 +59,8 @@ export class MarkerLane {
         ),
       ]);
     const hide = () => this.describe(share, []);
-    const size = group.length > 99 ? "99+" : group.length > 1 && group.length;
+    const size = group.length > 99 ? "99+" : group.length > 1 && group.length,
+      exact = group.length > 99 ? ` (${group.length})` : "";
     const button = h(
       "button",
       {
@@ -67,7 +68,7 @@ export class MarkerLane {
         class: group.some((m) => m.canary) ? "marker canary" : "marker",
         tabindex: newest ? 0 : -1,
         "data-key": first.index,
-        "aria-label": size ? `${size} changes, the last at ${line(first)}` : `Change at ${line(first)}`,
+        "aria-label": size ? `${size} changes${exact}, the last at ${line(first)}` : `Change at ${line(first)}`,
         on: { click: () => this.open(group), pointerenter: show, focus: show, pointerleave: hide, blur: hide },
       },
       h("span", {}, size),
