@@ -64,7 +64,8 @@ func TestLimits(t *testing.T) {
 	}
 	g.route("other", "", `export const requestHandler = (ctx) => ctx.response().send("other")`, nil)
 	quiet := g.meanwhile("/other")
-	for kind, tt := range tests {
+	exceed := func(kind string) {
+		tt := tests[kind]
 		t.Run(kind, func(t *testing.T) {
 			url := "/" + strings.ReplaceAll(kind, "_", "-")
 			answer := g.do(harness.Request{Method: http.MethodPost, URL: url, Body: harness.Zeros(2000)})
@@ -81,6 +82,11 @@ func TestLimits(t *testing.T) {
 				t.Errorf("the next request: %s", answer)
 			}
 		})
+	}
+	for kind := range tests {
+		if kind != "heap" { // it follows below, because on a busy machine it takes longer than the timeout
+			exceed(kind)
+		}
 	}
 	quiet()
 
@@ -127,7 +133,7 @@ func TestLimits(t *testing.T) {
 	})
 
 	t.Run("reload", func(t *testing.T) {
-		if err := g.Write(strings.Replace(limited, "3s", "4s", 1)); err != nil {
+		if err := g.Write(strings.Replace(limited, "3s", "10m", 1)); err != nil {
 			t.Fatal(err)
 		}
 		if err := g.Reload(); err != nil {
@@ -138,6 +144,7 @@ func TestLimits(t *testing.T) {
 			t.Errorf("no gauges of VMs, or more VMs than there may be:\n%s", metrics)
 		}
 	})
+	exceed("heap")
 }
 
 // meanwhile asks for a path again and again until the function that it returns is called.

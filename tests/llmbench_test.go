@@ -49,22 +49,28 @@ func BenchmarkLLMStream(b *testing.B) {
 	}
 }
 
-// BenchmarkLLMOpenStreams reports the gateway's peak memory with 1,000 open streams, each with a prompt of 200 KB.
+// BenchmarkLLMOpenStreams reports the gateway's peak memory with 1,000 open streams, for two sizes of the prompt.
 func BenchmarkLLMOpenStreams(b *testing.B) {
-	body := `{"model":"m","stream":true,"messages":[{"role":"user","content":"` + strings.Repeat("word ", 40_000) + `"}]}`
-	for b.Loop() {
-		for unit, metered := range map[string]bool{"plain-MiB": false, "llm-MiB": true} {
-			g := startStreams(b, metered)
-			for range 1000 {
-				call := g.call(chatPath, "m", true, "hang")
-				call.Body = strings.NewReader(body)
-				res := g.open(call)
-				b.Cleanup(func() { _ = res.Body.Close() })
-				if _, err := bufio.NewReader(res.Body).ReadString('\n'); err != nil {
-					b.Fatal(err)
-				}
+	for name, words := range map[string]int{"2KB": 400, "200KB": 40_000} {
+		body := `{"model":"m","stream":true,"messages":[{"role":"user","content":"` + strings.Repeat("word ", words) + `"}]}`
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				b.ReportMetric(peakWithStreams(b, startStreams(b, false), body), "plain-MiB")
+				b.ReportMetric(peakWithStreams(b, startStreams(b, true), body), "llm-MiB")
 			}
-			b.ReportMetric(g.peakMiB(), unit)
+		})
+	}
+}
+
+func peakWithStreams(b *testing.B, g *llmGateway, body string) float64 {
+	for range 1000 {
+		call := g.call(chatPath, "m", true, "hang")
+		call.Body = strings.NewReader(body)
+		res := g.open(call)
+		b.Cleanup(func() { _ = res.Body.Close() })
+		if _, err := bufio.NewReader(res.Body).ReadString('\n'); err != nil {
+			b.Fatal(err)
 		}
 	}
+	return g.peakMiB()
 }

@@ -21,9 +21,8 @@ var (
 	urlQuery = regexp.MustCompile(`\?[^\s"]+`)
 	userInfo = regexp.MustCompile(`://[^\s/]*@`)
 
-	// violation matches the start of a reason of the policy validate, and field matches each field that it names.
-	violation = regexp.MustCompile(`^(?:body|query|headers|cookies)[ .\[]`)
-	field     = regexp.MustCompile(`\b(body|query|headers|cookies)((?:\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])*)(\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])( is required)?`)
+	// field matches each field that a reason of the policy validate names.
+	field = regexp.MustCompile(`\b(body|query|headers|cookies)((?:\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])*)(\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])( is required)?`)
 )
 
 // Redact removes from an error message what may come from a request or a response: quoted strings other than URLs, the
@@ -33,7 +32,7 @@ func Redact(reason, query string, header http.Header) string {
 	if len(reason) > maxScanned {
 		reason = reason[:strings.LastIndexByte(reason[:maxScanned], ' ')+1] + hidden
 	}
-	if violation.MatchString(reason) {
+	if isViolation(reason) {
 		reason = field.ReplaceAllStringFunc(reason, hideField)
 	}
 	if strings.IndexByte(reason, '"') >= 0 || strings.IndexByte(reason, '\'') >= 0 {
@@ -67,6 +66,16 @@ func Redact(reason, query string, header http.Header) string {
 		reason = hide(reason, value[strings.IndexByte(value, ' ')+1:])
 	}
 	return reason
+}
+
+// isViolation reports whether a reason starts like those of the policy validate.
+func isViolation(reason string) bool {
+	for _, part := range [...]string{"body", "query", "headers", "cookies"} {
+		if rest, ok := strings.CutPrefix(reason, part); ok {
+			return rest != "" && strings.IndexByte(" .[", rest[0]) >= 0
+		}
+	}
+	return false
 }
 
 // hideField removes the names that a client may have chosen from a match of field. The name of a missing field comes
