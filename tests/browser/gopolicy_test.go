@@ -21,7 +21,7 @@ func TestGoPolicyForm(t *testing.T) {
 	p.press(".button", "New route")
 	p.fill("name", "downloads")
 	p.fill("paths[0]", "/files/*")
-	p.fill("methods[0]", "GET")
+	p.press(".methods label", "GET")
 	p.run(`(document.querySelector("select.add").value = "signed-url", document.querySelector("select.add").dispatchEvent(new Event("change")), "")`)
 	p.see(".policies .help", "Requires a URL that is signed")
 	p.see(`.field:has(> label > [data-at="signed-url.secret"]) .bad`, "secret is required")

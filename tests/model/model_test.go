@@ -205,7 +205,9 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 			t.Fatalf("got status %d, and the upstream got %v; the model rejects the request at %v", got.status, got.arrived, toJSON(rejecting))
 		}
 		if n.jsonErrors && got.status >= 400 && (rejecting == nil || rejecting.module == "") {
-			if c.seen["problem details"]++; !strings.Contains(got.body, fmt.Sprintf(`"status":%d`, got.status)) {
+			providers := route != nil && strings.Contains(got.body, `"param":null`) && // llm has its own format
+				slices.ContainsFunc(n.chain(route), func(s step) bool { return s.policy == "llm" })
+			if c.seen["problem details"]++; !providers && !strings.Contains(got.body, fmt.Sprintf(`"status":%d`, got.status)) {
 				t.Fatalf("status %d has the body %q, although the namespace has errors: json", got.status, got.body)
 			}
 		}
