@@ -91,7 +91,7 @@ func TestMonitoring(t *testing.T) {
 		})
 	}
 	awaitAlerts(provoked...)
-	k.hide("dgate-1", "dgate-2")
+	k.hide("dgate-0", "dgate-1", "dgate-2") // or the new pods reach dgate-0; Prometheus keeps its connection
 	k.replace("pods/dgate-1", "pods/dgate-2")
 	eventually(t, "the alerts of a lost quorum", func() error {
 		if got := query(t, `count by (alertname) (ALERTS{alertname=~"DGate(NodeDown|MemberMissing|NoLeader)"})`); len(got) != 3 {

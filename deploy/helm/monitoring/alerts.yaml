@@ -49,7 +49,7 @@ groups:
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenotmember
 
       - alert: DGateNoLeader
-        expr: dgate_cluster_has_leader == 0
+        expr: dgate_cluster_has_leader == 0 unless on (job, instance) dgate_cluster_is_member == 0
         for: 2m
         labels: { severity: critical }
         annotations:

@@ -92,11 +92,14 @@ tests:
               summary: a is not an active member of its cluster.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenotmember
 
-  - name: DGateNoLeader, but not for an election
+  - name: DGateNoLeader, but not for an election, or a node that is no member
     interval: 1m
     input_series:
       - { series: 'dgate_cluster_has_leader{job="dgate", instance="a"}', values: 0x10 }
       - { series: 'dgate_cluster_has_leader{job="dgate", instance="b"}', values: 1 1 1 0 1x6 }
+      - { series: 'dgate_cluster_has_leader{job="dgate", instance="c"}', values: 0x10 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="a"}', values: 1x10 }
+      - { series: 'dgate_cluster_is_member{job="dgate", instance="c"}', values: 0x10 }
     alert_rule_test:
       - { alertname: DGateNoLeader, eval_time: 1m }
       - alertname: DGateNoLeader
