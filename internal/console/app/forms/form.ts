@@ -101,8 +101,8 @@ export class Form {
     return rest.filter((mistake) => !this.mark(mistake));
   }
 
-  private mark(mistake: FieldError): boolean {
-    const place = this.find(mistake.field);
+  private mark(error: FieldError): boolean {
+    const place = this.find(error.field);
     const help = place?.closest(".field")?.querySelector(".help");
     if (!place || !help) return false;
     place.setAttribute("aria-invalid", "true");
@@ -110,7 +110,7 @@ export class Form {
       this.helps.set(help, [...help.childNodes]);
       fill(help);
     }
-    help.append(h("span", { class: "bad" }, `${subject(mistake, place)} ${mistake.problem}`), " ");
+    help.append(h("span", { class: "bad" }, `${subject(error, place)} ${error.problem}`), " ");
     for (let outer = place.closest("details"); outer; outer = outer.parentElement!.closest("details"))
       outer.open = true;
     return true;
