@@ -8,8 +8,8 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/cli/kong"
-	"github.com/dgate-io/caddy-dgate/internal/cli/openapi"
+	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
+	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
-	"github.com/dgate-io/caddy-dgate/internal/cli/kong"
+	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )

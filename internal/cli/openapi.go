@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
-	"github.com/dgate-io/caddy-dgate/internal/cli/openapi"
+	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
