@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -72,10 +72,7 @@ func (c *cluster) awaitUsage(want int) {
 // list and resets it while a node is down.
 func TestMixedVersionsShareQuotas(t *testing.T) {
 	const current = ""
-	old := os.Getenv("DGATE_OLD_CADDY")
-	if old == "" {
-		t.Skip("needs the previous release in DGATE_OLD_CADDY: bash .ci/run faults")
-	}
+	old, level := oldRelease(t)
 	rounds(t, 1, 1)
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
@@ -110,8 +107,19 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 	shared()
 	restartAll(current, old, old)
 	shared()
-	if got, err := c.nodes[0].ask(t.Context(), http.MethodDelete, usagePath, ""); err != nil || got.status != http.StatusConflict {
-		t.Errorf("a reset that old nodes would miss: %s, %v", got, err)
+	if level < state.LevelQuotas {
+		if got, err := c.nodes[0].ask(t.Context(), http.MethodDelete, usagePath, ""); err != nil || got.status != http.StatusConflict {
+			t.Errorf("a reset that old nodes would miss: %s, %v", got, err)
+		}
+	} else {
+		c.awaitUsage(sent)
+		c.must(await(harness.Patience, func() error {
+			_, err := c.nodes[0].want(http.MethodDelete, usagePath, "")
+			return err
+		}))
+		sent = 0
+		c.awaitUsage(0)
+		shared()
 	}
 	restartAll(old, current, current)
 	shared()
@@ -120,7 +128,7 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 	c.nodes[0].Program = current
 	c.must(c.nodes[0].start())
 	c.complete(3)
-	c.acceptsNewFeatures()
+	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
 	c.putQuota(2)
 	c.awaitUsage(sent)
 	shared()

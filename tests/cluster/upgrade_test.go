@@ -4,40 +4,62 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// newFeatures are resources that the previous release would misread. The marker is part of the stored resource.
-var newFeatures = []struct{ path, body, marker string }{
-	{"/api/v1/namespace/strict", `{"strictPaths": true}`, `"strictPaths":true`},
-	{"/api/v1/namespace/either", `{"use": [{"auth": {"any": [{"key-auth": {}}]}}]}`, `"auth":`},
-	{"/api/v1/namespace/roles", `{"use": [{"jwt": {"secret": "k", "claims": {"role": ["a", "b"]}}}]}`, `"role":["a","b"]`},
-	{"/api/v1/namespace/named", `{"use": [{"rate-limit": {"limit": 1, "window": "1h", "name": "api"}}]}`, `"name":"api"`},
-	{"/api/v1/namespace/monthly", `{"use": [{"rate-limit": {"limit": 1, "window": "month"}}]}`, `"window":"month"`},
-	{"/api/v1/namespace/described", `{"use": [{"validate": {"body": {"nullable": true}, "openapi": true}}]}`, `"openapi":true`},
-	{"/api/v1/namespace/models", `{"use": [{"llm": {}}]}`, `"llm":`},
-	{"/api/v1/namespace/counted", `{"use": [{"rate-limit": {"limit": 1, "window": "1h", "count": "requests"}}]}`, `"count":"requests"`},
-	{"/api/v1/namespace/mcp", `{"use": [{"jwt": {"issuer": "https://id.test", "secret": "k", "resource": "https://a.test/mcp"}}]}`, `"resource":`},
-	{"/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
-	{"/api/v1/route/default/host", `{"hosts": ["a.test"], "paths": ["/host"]}`, `"hosts":["a.test"]`},
-	{"/api/v1/route/default/when", `{"paths": ["/when"], "when": "method('GET')"}`, `"when":"method(`},
-	{"/api/v1/route/default/param", `{"paths": ["/param/{id}"], "use": [{"caddy": "header X-Id {path.id}"}]}`, `{path.id}`},
-	{"/api/v1/module/default/days", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1d"}`, `"schedule":"@every 1d"`},
-	{"/api/v1/module/default/step", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "0 */24 * * *"}`, `"schedule":"0 */24 * * *"`},
+type feature struct {
+	level              int
+	path, body, marker string
+}
+
+// leveledFeatures are resources that a release below their level would misread. The marker is part of the stored resource.
+var leveledFeatures = []feature{
+	{state.LevelAccess, "/api/v1/namespace/strict", `{"strictPaths": true}`, `"strictPaths":true`},
+	{state.LevelAccess, "/api/v1/namespace/either", `{"use": [{"auth": {"any": [{"key-auth": {}}]}}]}`, `"auth":`},
+	{state.LevelAccess, "/api/v1/namespace/roles", `{"use": [{"jwt": {"secret": "k", "claims": {"role": ["a", "b"]}}}]}`, `"role":["a","b"]`},
+	{state.LevelQuotas, "/api/v1/namespace/named", `{"use": [{"rate-limit": {"limit": 1, "window": "1h", "name": "api"}}]}`, `"name":"api"`},
+	{state.LevelQuotas, "/api/v1/namespace/monthly", `{"use": [{"rate-limit": {"limit": 1, "window": "month"}}]}`, `"window":"month"`},
+	{state.LevelRoutes, "/api/v1/namespace/described", `{"use": [{"validate": {"body": {"nullable": true}, "openapi": true}}]}`, `"openapi":true`},
+	{state.LevelTokens, "/api/v1/namespace/models", `{"use": [{"llm": {}}]}`, `"llm":`},
+	{state.LevelTokens, "/api/v1/namespace/counted", `{"use": [{"rate-limit": {"limit": 1, "window": "1h", "count": "requests"}}]}`, `"count":"requests"`},
+	{state.LevelTokens, "/api/v1/namespace/mcp", `{"use": [{"jwt": {"issuer": "https://id.test", "secret": "k", "resource": "https://a.test/mcp"}}]}`, `"resource":`},
+	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
+	{state.LevelRoutes, "/api/v1/route/default/host", `{"hosts": ["a.test"], "paths": ["/host"]}`, `"hosts":["a.test"]`},
+	{state.LevelRoutes, "/api/v1/route/default/when", `{"paths": ["/when"], "when": "method('GET')"}`, `"when":"method(`},
+	{state.LevelRoutes, "/api/v1/route/default/param", `{"paths": ["/param/{id}"], "use": [{"caddy": "header X-Id {path.id}"}]}`, `{path.id}`},
+	{state.LevelRoutes, "/api/v1/module/default/days", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1d"}`, `"schedule":"@every 1d"`},
+	{state.LevelRoutes, "/api/v1/module/default/step", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "0 */24 * * *"}`, `"schedule":"0 */24 * * *"`},
+}
+
+// oldRelease returns the Caddy that DGATE_OLD_CADDY names, and the feature level that .ci/previous has written beside it.
+func oldRelease(t *testing.T) (program string, level int) {
+	t.Helper()
+	program = os.Getenv("DGATE_OLD_CADDY")
+	if program == "" {
+		t.Skip("needs the previous release in DGATE_OLD_CADDY: bash .ci/run faults")
+	}
+	text, err := os.ReadFile(filepath.Join(filepath.Dir(program), "level"))
+	if err == nil {
+		level, err = strconv.Atoi(strings.TrimSpace(string(text)))
+	}
+	if err != nil {
+		t.Fatalf("read the feature level of %s, which .ci/previous writes: %v", program, err)
+	}
+	return program, level
 }
 
 // TestMixedVersions upgrades a cluster node by node while clients write, after an upgrade that is rolled
 // back before the last node. No write is lost, no node halts, and new features are rejected until all nodes
-// are upgraded. DGATE_OLD_CADDY names the Caddy of the previous release.
+// are upgraded.
 func TestMixedVersions(t *testing.T) {
 	const current = ""
-	old := os.Getenv("DGATE_OLD_CADDY")
-	if old == "" {
-		t.Skip("needs the previous release in DGATE_OLD_CADDY: bash .ci/run faults")
-	}
+	old, level := oldRelease(t)
 	count := rounds(t, 1, 3)
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
@@ -57,9 +79,10 @@ func TestMixedVersions(t *testing.T) {
 	upgradeSome := func(nodes []*node) {
 		for _, n := range nodes {
 			restart(n, current)
-			c.rejectsNewFeatures(n)
+			c.rejectsFeaturesAbove(level, n)
 			_, err := n.want(http.MethodPut, "/api/v1/namespace/"+n.name, `{"use": [{"key-auth": {}}]}`)
 			c.must(err) // released features stay available
+			c.acceptsFeaturesUpTo(level, n)
 		}
 	}
 
@@ -76,13 +99,13 @@ func TestMixedVersions(t *testing.T) {
 
 	// An upgraded node now leads, and must not forget the old node while that is down.
 	c.must(last.Stop())
-	c.rejectsNewFeatures(c.leader())
+	c.rejectsFeaturesAbove(level, c.leader())
 	last.Program = current
 	c.must(last.start())
 	c.complete(3)
 	w.more(20)
 	c.settle(w)
-	c.acceptsNewFeatures()
+	c.acceptsFeaturesUpTo(state.FeatureLevel, c.nodes[0])
 	c.noneHalted()
 }
 
@@ -97,10 +120,13 @@ func (c *cluster) noneHalted() {
 	}
 }
 
-// rejectsNewFeatures checks that n responds to each new feature by asking for an upgrade.
-func (c *cluster) rejectsNewFeatures(n *node) {
+// rejectsFeaturesAbove checks that n responds to each feature above a level by asking for an upgrade.
+func (c *cluster) rejectsFeaturesAbove(level int, n *node) {
 	c.t.Helper()
-	for _, feature := range newFeatures {
+	for _, feature := range leveledFeatures {
+		if feature.level <= level {
+			continue
+		}
 		c.must(await(harness.Patience, func() error { // an election gives other errors for a moment
 			got, err := n.ask(c.t.Context(), http.MethodPut, feature.path, feature.body)
 			switch {
@@ -116,12 +142,15 @@ func (c *cluster) rejectsNewFeatures(n *node) {
 	}
 }
 
-// acceptsNewFeatures checks that each new feature can be written, and reaches all nodes.
-func (c *cluster) acceptsNewFeatures() {
+// acceptsFeaturesUpTo checks that each feature up to a level can be written through a node, and reaches all nodes.
+func (c *cluster) acceptsFeaturesUpTo(level int, writer *node) {
 	c.t.Helper()
-	for _, feature := range newFeatures {
+	for _, feature := range leveledFeatures {
+		if feature.level > level {
+			continue
+		}
 		c.must(await(harness.Patience, func() error { // the leader raises the feature level in the background
-			_, err := c.nodes[0].want(http.MethodPut, feature.path, feature.body)
+			_, err := writer.want(http.MethodPut, feature.path, feature.body)
 			return err
 		}))
 		c.converged()
