@@ -72,6 +72,8 @@ linters:
           msg: wait for an event or a timer, together with a context
         - pattern: ^zap\.(L|S)$
           msg: use the logger that was handed in
+        - pattern: ^((time|caddy)\.ParseDuration|p?flag\.FlagSet\.Duration(Var)?P?)$
+          msg: durations have one grammar, that of internal/duration
         # The next two hold only in what applies the log, see the exclusions.
         - pattern: ^panic$
           msg: every node would panic on the same entry, on every boot
@@ -119,6 +121,9 @@ linters:
       - linters: [forbidigo]
         text: what is not deterministic
         path-except: ^internal/state/
+      - linters: [forbidigo]
+        text: durations have one grammar
+        path: ^(internal/duration|tests)/
       # Scripts are offered weak hashes as well.
       - linters: [gosec]
         text: G(401|50[15])

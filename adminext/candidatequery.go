@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -78,7 +79,7 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 }
 
 func readDuration(query url.Values, name string) (time.Duration, error) {
-	d, err := time.ParseDuration(query.Get(name))
+	d, err := duration.Parse(query.Get(name))
 	if err != nil || d < time.Second || d > maxDuration {
 		return 0, resource.Errorf(resource.BadRequest, "%s must be from 1s to 24h, not %q", name, query.Get(name))
 	}

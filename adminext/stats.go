@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -97,7 +98,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 		}
 	}
 	if text := values.Get("step"); text != "" {
-		if q.Step, err = time.ParseDuration(text); err != nil || q.Step <= 0 || q.Step > traffic.MaxStep {
+		if q.Step, err = duration.Parse(text); err != nil || q.Step <= 0 || q.Step > traffic.MaxStep {
 			return q, badParam("step must be a duration of up to 12h, such as 5m")
 		}
 	}
@@ -125,7 +126,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 
 // parseMoment parses a time, or a duration before now.
 func parseMoment(name, text string, now time.Time) (time.Time, error) {
-	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+	if ago, err := duration.Parse(text); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
 	t, err := time.Parse(time.RFC3339, text)

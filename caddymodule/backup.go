@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/backup"
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 )
 
 // Backup schedules backups of this node's store.
@@ -102,7 +103,7 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 			}
 			continue
 		}
-		interval, err := caddy.ParseDuration(value)
+		interval, err := duration.Parse(value)
 		if b.Interval = caddy.Duration(interval); err != nil || interval < time.Second {
 			return nil, d.Errf("backup: interval must be a duration such as 6h or 1d, at least 1s, not %q", value)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -69,9 +70,9 @@ func (l *Limits) Over(base js.Limits) js.Limits {
 func (l *Limits) Set(name, value string) (known bool, err error) {
 	switch name {
 	case "cpu":
-		l.CPU, err = parseDuration(value)
+		l.CPU, err = positiveDuration(value)
 	case "timeout":
-		l.Timeout, err = parseDuration(value)
+		l.Timeout, err = positiveDuration(value)
 	case "heap":
 		l.Heap, err = options.ParseSize(value, 1<<20)
 	case "vms":
@@ -112,9 +113,9 @@ func EachLimit(d *caddyfile.Dispenser, set func(name, value string) (known bool,
 	return nil
 }
 
-// parseDuration reads a duration such as 100ms.
-func parseDuration(text string) (caddy.Duration, error) {
-	span, err := caddy.ParseDuration(text)
+// positiveDuration reads a duration such as 100ms.
+func positiveDuration(text string) (caddy.Duration, error) {
+	span, err := duration.Parse(text)
 	if err != nil || span <= 0 {
 		return 0, fmt.Errorf("must be a duration such as 100ms, not %q", text)
 	}

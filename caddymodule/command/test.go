@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
@@ -45,7 +46,8 @@ func testCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&t.Filter, "filter", "", "run only tests whose names contain this string")
-	cmd.Flags().DurationVar(&t.Timeout, "timeout", 10*time.Second, "timeout for each test")
+	t.Timeout = 10 * time.Second
+	cmd.Flags().Var((*duration.Flag)(&t.Timeout), "timeout", "timeout for each test")
 	cmd.Flags().StringVar(&t.junit, "junit", "", "also write the results to this `file` as JUnit XML")
 	cmd.Flags().BoolVarP(&t.watch, "watch", "w", false, "run tests again when files change, until Ctrl+C")
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)

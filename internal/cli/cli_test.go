@@ -57,7 +57,7 @@ func TestCommands(t *testing.T) {
 		"a namespace in use":              {before: []string{"svc mk s urls=http://a"}, line: "ns rm default", want: result{1, "", "400 error from server: cannot delete namespace: default: services still linked: s\n"}},
 		"no such file":                    {line: "mod mk m payload@=FILES/none", want: result{1, "", "error reading file: open FILES/none: no such file or directory\n"}},
 		"empty file name":                 {line: "mod mk m payload@=", want: result{1, "", "400 error from server: payload is required\n"}},
-		"no unit":                         {line: "svc mk s urls=http://a retryTimeout=50", want: result{1, "", "input error: error decoding 'retryTimeout': time: missing unit in duration \"50\"\n"}},
+		"no unit":                         {line: "svc mk s urls=http://a retryTimeout=50", want: result{1, "", "input error: error decoding 'retryTimeout': needs a unit: write \"50s\" if that is meant\n"}},
 		"no bool":                         {line: "svc mk s urls=http://a http2Only=yes", want: result{1, "", "input error: http2Only must be true or false, not \"yes\"\n"}},
 		"no number":                       {line: "svc mk s urls=http://a retries=x", want: result{1, "", "input error: retries must be an integer, not \"x\"\n"}},
 		"refused by the server":           {line: "rt mk r paths=/ methods=a/b", want: result{1, "", "400 error from server: unsupported method: A/B\n"}},

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -108,7 +109,7 @@ func fromText(field *resource.Field, p pair, word string) (json.RawMessage, erro
 			}
 			return milliseconds(float64(ms), p, err)
 		}
-		d, err := time.ParseDuration(word)
+		d, err := duration.Parse(word)
 		if err == nil && d > 0 && d < time.Millisecond {
 			return quote(d.String()), nil // the server takes such a number for one without its unit
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
@@ -88,7 +89,7 @@ func (s *session) statsQuery(name, short string, table func(json.RawMessage) err
 func screenStep(query url.Values, now time.Time) time.Duration {
 	const rows = 24
 	ago := func(param string, otherwise time.Duration) time.Duration {
-		if d, err := time.ParseDuration(query.Get(param)); err == nil {
+		if d, err := duration.Parse(query.Get(param)); err == nil {
 			return min(d, traffic.Retention)
 		}
 		if t, err := time.Parse(time.RFC3339, query.Get(param)); err == nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -27,10 +28,10 @@ type trial struct {
 
 func (t *trial) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.DurationVar(&t.rehearse, "rehearse", 0, "apply nothing; report which live requests would get a different response over this `duration`")
+	flags.Var((*duration.Flag)(&t.rehearse), "rehearse", "apply nothing; report which live requests would get a different response over this `duration`")
 	flags.StringVar(&t.maxUndecided, "max-undecided", "", "`percentage` of the affected requests that a conclusive rehearsal may leave undecided (default 0%)")
 	flags.StringVar(&t.canary, "canary", "", "apply the changes to this `share` of clients, such as 5%, or with --step to 5%,25%,100% in turn")
-	flags.DurationVar(&t.step, "step", 0, "`duration` of each share of a canary, after which the server advances it, and finally promotes it")
+	flags.Var((*duration.Flag)(&t.step), "step", "`duration` of each share of a canary, after which the server advances it, and finally promotes it")
 	flags.StringVar(&t.minRequests, "min-requests", "", "`number` of affected requests that a canary with --step must serve before it is promoted (default 20)")
 	flags.StringVar(&t.maxErrors, "max-errors", "", "`percentage` by which the canary's error rate may exceed the baseline (default 1%)")
 	flags.BoolVar(&t.wait, "wait", false, "wait until the canary is promoted or aborted")

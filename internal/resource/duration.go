@@ -4,28 +4,28 @@ import (
 	"encoding/json"
 	"errors"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 )
 
 // Duration is a time span that is written as integer nanoseconds and read from those or from a
-// Go duration string such as "50ms".
+// string such as "50ms" or "1d".
 type Duration time.Duration
 
 // UnmarshalJSON implements [json.Unmarshaler].
 func (d *Duration) UnmarshalJSON(data []byte) error {
 	var text string
+	var span time.Duration
+	var err error
 	if json.Unmarshal(data, &text) == nil {
-		span, err := time.ParseDuration(text)
-		if err != nil {
-			return errors.New(`must be a number of nanoseconds or a duration such as "50ms"`)
-		}
-		*d = Duration(span)
-		return nil
+		span, err = duration.Parse(text)
+	} else {
+		err = json.Unmarshal(data, &span)
 	}
-	var ns int64
-	if err := json.Unmarshal(data, &ns); err != nil {
+	if err != nil {
 		return errors.New(`must be a number of nanoseconds or a duration such as "50ms"`)
 	}
-	*d = Duration(ns)
+	*d = Duration(span)
 	return nil
 }
 

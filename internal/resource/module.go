@@ -55,7 +55,7 @@ func (m *Module) Validate() error {
 		errs = append(errs, Invalid("payload", "", "must not be larger than %d bytes", MaxModuleSize))
 	}
 	errs = append(errs, checkEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript))
-	if m.Schedule = strings.TrimSpace(m.Schedule); m.Schedule != "" {
+	if m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule)); m.Schedule != "" {
 		if _, err := schedule.Parse(m.Schedule); err != nil {
 			errs = append(errs, Invalid("schedule", m.Schedule, "must be five fields as in crontab, such as 30 3 * * *, or one of @hourly, @daily, @weekly, @monthly, @yearly, @every 10m: %v", err))
 		}

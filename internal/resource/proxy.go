@@ -7,9 +7,12 @@ import (
 	"math"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 )
 
 // MaxProxySize bounds the object `proxy` of a service, in bytes of its JSON.
@@ -27,6 +30,7 @@ func (s *Service) checkProxy() []error {
 	if errs := checkOptionalJSON("proxy", &s.Proxy, MaxProxySize); errs != nil || s.Proxy == nil {
 		return errs
 	}
+	s.Proxy = respellDurations(s.Proxy)
 	dec := json.NewDecoder(bytes.NewReader(s.Proxy))
 	dec.UseNumber()
 	var v any
@@ -41,6 +45,17 @@ func (s *Service) checkProxy() []error {
 		s.Proxy = nil
 	}
 	return s.checkTogether(m)
+}
+
+// durationMember matches the durations in a canonical object `proxy`. Headers do not match, because their values are lists.
+var durationMember = regexp.MustCompile(`(?:timeout|duration|interval|delay|latency|max_age)":"[^"\\]*`)
+
+// respellDurations rewrites forms such as 1d in Go's notation, which Caddy and all releases read.
+func respellDurations(proxy []byte) []byte {
+	return durationMember.ReplaceAllFunc(proxy, func(member []byte) []byte {
+		name, text, _ := strings.Cut(string(member), `":"`)
+		return []byte(name + `":"` + duration.Portable(text))
+	})
 }
 
 // checkTogether looks for members of an object `proxy` that would silently do nothing.

@@ -154,7 +154,7 @@ func span(low time.Duration) shape {
 			n, err = strconv.ParseInt(v.String(), 10, 64)
 			d = time.Duration(n)
 		case string:
-			d, err = time.ParseDuration(v)
+			d, err = time.ParseDuration(v) //nolint:forbidigo // the stored form, see respellDurations
 		default:
 			return one(at, "must be %s", expected["duration"])
 		}

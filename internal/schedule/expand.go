@@ -1,11 +1,11 @@
 package schedule
 
 import (
-	"errors"
 	"fmt"
-	"math"
+	"regexp"
 	"strings"
-	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 )
 
 // Extended reports whether a valid schedule has an interval in days or a step over a whole field, which nodes
@@ -13,6 +13,21 @@ import (
 func Extended(text string) bool {
 	expanded, err := expand(text)
 	return err == nil && expanded != text
+}
+
+var (
+	// days matches an interval that has days or weeks.
+	days = regexp.MustCompile(`(?i)[\d. ][dw]`)
+	// storedDays matches the intervals in days that nodes of feature level 12 parse, such as 1d and 1d12h.
+	storedDays = regexp.MustCompile(`^@every\s+[\d.]+d([\d.]+([nuµμm]?s|m|h))*$`)
+)
+
+// Portable returns a schedule in a form that older releases parse: "@every 1 week" becomes "@every 168h0m0s".
+func Portable(text string) string {
+	if expanded, err := expand(text); err == nil && strings.Contains(text, "@every") && !storedDays.MatchString(text) {
+		return expanded
+	}
+	return text
 }
 
 // split separates the time zone prefix, if any, from the other words.
@@ -27,12 +42,19 @@ func split(text string) (zone string, words []string) {
 // expand rewrites the forms that the cron parser rejects. It returns any other text unchanged.
 func expand(text string) (string, error) {
 	zone, words := split(text)
-	if len(words) == 2 && words[0] == "@every" && strings.Contains(words[1], "d") {
-		if zone != "" {
-			return "", fmt.Errorf("@every counts days in UTC; for local midnight, use %s @daily", zone)
+	if len(words) >= 2 && words[0] == "@every" {
+		interval := strings.Join(words[1:], " ")
+		if _, err := duration.Parse(interval); err != nil {
+			return "", fmt.Errorf("the interval %w", err)
 		}
-		interval, err := parseDays(words[1])
-		return "@every " + interval.String(), err
+		switch portable := duration.Portable(interval); {
+		case portable == interval:
+			return text, nil
+		case zone != "" && days.MatchString(interval):
+			return "", fmt.Errorf("@every counts days in UTC; for local midnight, use %s @daily", zone)
+		default:
+			return strings.TrimSpace(zone + " @every " + portable), nil
+		}
 	}
 	if len(words) != len(fields) {
 		return text, nil
@@ -50,18 +72,4 @@ func expand(text string) (string, error) {
 		text = strings.TrimSpace(zone + " " + strings.Join(words, " "))
 	}
 	return text, nil
-}
-
-// parseDays parses a duration that starts with a number of days, such as 1d or 1d12h.
-func parseDays(text string) (time.Duration, error) {
-	days, rest, _ := strings.Cut(text, "d")
-	hours, daysErr := time.ParseDuration(days + "h")
-	extra, restErr := time.ParseDuration("0s" + rest)
-	if daysErr != nil || restErr != nil || strings.TrimLeft(days, "0123456789.") != "" {
-		return 0, fmt.Errorf("%s is not an interval like 1d or 1d12h", text)
-	}
-	if hours > (math.MaxInt64-extra)/24 {
-		return 0, errors.New("the interval must be shorter than 292 years")
-	}
-	return 24*hours + extra, nil
 }

@@ -35,7 +35,7 @@ func TestTimes(t *testing.T) {
 			t.Errorf("%s: the last time until %v is %v", text, next, s.Last(next))
 		}
 	}
-	for _, text := range []string{"", "* * * *", "* * * * * *", "61 * * * *", "0 0 30 2 *", "@sometimes", "@manual", "@every 10ms", "@every 0d", "@every d", "@every_start 1h", "TZ=Mars 0 0 * * *"} {
+	for _, text := range []string{"", "* * * *", "* * * * * *", "61 * * * *", "0 0 30 2 *", "@sometimes", "@manual", "@every 10ms", "@every 0d", "@every -1d", "@every d", "@every_start 1h", "TZ=Mars 0 0 * * *"} {
 		if s, err := Parse(text); err == nil {
 			t.Errorf("%q is taken: next %v", text, s.Next(now))
 		}
@@ -49,12 +49,11 @@ func TestMistakes(t *testing.T) {
 		"TZ=Europe/Berln 0 9 * * *":   "unknown time zone Europe/Berln",
 		"*/90 * * * *":                "the step of */90 exceeds its range of minutes; for an interval, use a form like @every 90m or @every 2d",
 		"0 */48 * * *":                "the step of */48 exceeds its range of hours; for an interval, use a form like @every 90m or @every 2d",
-		"@every 1day":                 "1day is not an interval like 1d or 1d12h",
-		"@every 1h1d":                 "1h1d is not an interval like 1d or 1d12h",
-		"@every -1d":                  "-1d is not an interval like 1d or 1d12h",
-		"@every 213504d":              "the interval must be shorter than 292 years",
+		"@every 1y":                   `the interval must be a duration such as 30s, 5m, 12h or 7d, not "1y"`,
+		"@every 213504d":              `the interval must be a duration such as 30s, 5m, 12h or 7d, not "213504d"`,
+		"@every 10":                   `the interval needs a unit: write "10s" if that is meant`,
+		"TZ=Asia/Tokyo @every 1 week": "@every counts days in UTC; for local midnight, use TZ=Asia/Tokyo @daily",
 		"TZ=Asia/Tokyo @every 1d":     "@every counts days in UTC; for local midnight, use TZ=Asia/Tokyo @daily",
-		"@every 10":                   `time: missing unit in duration "10"`,
 		"0 0 30 2 *":                  `day of month "30" never occurs in month "2"`,
 	} {
 		if _, err := Parse(text); err == nil || err.Error() != want {
@@ -68,6 +67,7 @@ func TestExtended(t *testing.T) {
 	for text, plain := range map[string]string{
 		"@every 1d":                      "@every 24h",
 		"@every 1d12h":                   "@every 36h",
+		"@every 0.7d":                    "@every 60480s",
 		"@every 0.1d":                    "@every 144m",
 		"*/60 * * * *":                   "@hourly",
 		"TZ=Asia/Tokyo  5 0-23/24 * * *": "TZ=Asia/Tokyo 5  0 * * *",

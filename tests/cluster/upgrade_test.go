@@ -35,6 +35,9 @@ var leveledFeatures = []feature{
 	{state.LevelRoutes, "/api/v1/route/default/param", `{"paths": ["/param/{id}"], "use": [{"caddy": "header X-Id {path.id}"}]}`, `{path.id}`},
 	{state.LevelRoutes, "/api/v1/module/default/days", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1d"}`, `"schedule":"@every 1d"`},
 	{state.LevelRoutes, "/api/v1/module/default/step", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "0 */24 * * *"}`, `"schedule":"0 */24 * * *"`},
+	// Newer spellings of durations are stored in a form that every release reads.
+	{1, "/api/v1/service/default/days", `{"urls": ["http://up.test"], "requestTimeout": "1d", "proxy": {"stream_timeout": "1w"}}`, `"stream_timeout":"168h0m0s"`},
+	{state.LevelSchedules, "/api/v1/module/default/week", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1 week"}`, `"schedule":"@every 168h0m0s"`},
 }
 
 // oldRelease returns the Caddy that DGATE_OLD_CADDY names, and the feature level that .ci/previous has written beside it.

@@ -11,6 +11,8 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 )
 
 // Block reads a directive whose block has one option a line. read has a function for each, which finds
@@ -92,11 +94,11 @@ func Duration(d *caddyfile.Dispenser, to *caddy.Duration) func() error {
 		if len(args) == 0 {
 			return d.ArgErr()
 		}
-		duration, err := parseDuration(strings.Join(args, " "))
+		span, err := duration.Parse(strings.Join(args, " "))
 		if err != nil {
 			return d.Errf("%s %v", name, err)
 		}
-		*to = caddy.Duration(duration)
+		*to = caddy.Duration(span)
 		return nil
 	}
 }

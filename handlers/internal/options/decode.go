@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -95,12 +96,12 @@ func (d *decoder) value(field string, data json.RawMessage, t reflect.Type) (jso
 		return data, nil
 	}
 	if t == durationType {
-		duration, err := parseDuration(scalarText(data))
+		span, err := duration.Parse(scalarText(data))
 		if err != nil {
 			return nil, resource.Invalid(field, "", "%s", err)
 		}
 		d.Converted = true
-		return json.Marshal(duration.String())
+		return json.Marshal(span.String())
 	}
 	if converted := convert(data, t); json.Unmarshal(converted, reflect.New(t).Interface()) == nil {
 		d.Converted = true

@@ -1,7 +1,6 @@
 package options
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -79,39 +78,4 @@ func sizeWarning(text string) string {
 		return fmt.Sprintf("%d bytes, because a comma separates thousands and a point decimals: write it like 1.5KB", n)
 	}
 	return ""
-}
-
-var durationPart = regexp.MustCompile(`([\d.]+)\s*([a-zA-Z]+)[\s,]*`)
-
-var durationUnits = map[string]time.Duration{
-	"ms": time.Millisecond, "millisecond": time.Millisecond,
-	"s": time.Second, "sec": time.Second, "second": time.Second,
-	"m": time.Minute, "min": time.Minute, "minute": time.Minute,
-	"h": time.Hour, "hr": time.Hour, "hour": time.Hour,
-	"d": 24 * time.Hour, "day": 24 * time.Hour,
-	"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
-}
-
-// parseDuration accepts Caddy's durations, and units in words, as in "1 hour 30 min".
-func parseDuration(text string) (time.Duration, error) {
-	if d, err := caddy.ParseDuration(text); err == nil {
-		return d, nil
-	}
-	if number.MatchString(text) {
-		return 0, fmt.Errorf(needsUnit, text)
-	}
-	d, err := time.ParseDuration(durationPart.ReplaceAllStringFunc(strings.Join(strings.Fields(text), " "), func(part string) string {
-		found := durationPart.FindStringSubmatch(part)
-		name := strings.ToLower(found[2])
-		unit := cmp.Or(durationUnits[name], durationUnits[strings.TrimSuffix(name, "s")])
-		n, err := strconv.ParseFloat(found[1], 64)
-		if err != nil || unit == 0 || found[2] == "M" { // which may mean months
-			return part
-		}
-		return strconv.FormatFloat(n*unit.Seconds(), 'f', -1, 64) + "s"
-	}))
-	if err != nil {
-		return 0, fmt.Errorf("must be a duration such as 30s, 5m, 12h or 7d, not %.100q", text)
-	}
-	return d, nil
 }

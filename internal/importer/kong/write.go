@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -103,7 +103,7 @@ func (l *layout) resource(item *yaml.Node) {
 	var kept []*yaml.Node
 	for i := 0; i < len(item.Content); i += 2 {
 		key, value := item.Content[i], item.Content[i+1]
-		switch d, err := time.ParseDuration(value.Value); {
+		switch d, err := duration.Parse(value.Value); {
 		case key.Value == "namespace" && value.Value == resource.DefaultNamespace,
 			key.Value == "methods" && len(value.Content) == 1 && value.Content[0].Value == "*":
 			continue

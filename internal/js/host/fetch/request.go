@@ -12,6 +12,7 @@ import (
 	"github.com/dop251/goja"
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/abort"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
@@ -212,10 +213,10 @@ func (r *Request) redirectOption(what string, obj *goja.Object) {
 	}
 }
 
-// timeoutArg reads a timeout: milliseconds, or the text of a Go duration.
+// timeoutArg reads a timeout: milliseconds, or the text of a duration.
 func timeoutArg(vm *js.VM, what string, v goja.Value) time.Duration {
 	if goja.IsString(v) {
-		if d, err := time.ParseDuration(v.String()); err == nil && d > 0 {
+		if d, err := duration.Parse(v.String()); err == nil && d > 0 {
 			return d
 		}
 	} else if ms := v.ToFloat(); goja.IsNumber(v) && ms > 0 {

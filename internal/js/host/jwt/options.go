@@ -10,6 +10,7 @@ import (
 	"github.com/dop251/goja"
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
@@ -99,13 +100,13 @@ func (o options) pem() string {
 	return text
 }
 
-// span is an option that is a time: a number of seconds or the text of a Go duration.
+// span is an option that is a time: a number of seconds or the text of a duration.
 func (o options) span(name string) time.Duration {
 	v := o.obj.Get(name)
 	if goja.IsNumber(v) && v.ToFloat() >= 0 && v.ToFloat() <= math.MaxInt32 {
 		return time.Duration(v.ToFloat() * float64(time.Second))
 	}
-	d, err := time.ParseDuration(v.String())
+	d, err := duration.Parse(v.String())
 	if err != nil || !goja.IsString(v) || d < 0 {
 		o.fail(`%s must be a number of seconds or a duration like "1h"`, name)
 	}

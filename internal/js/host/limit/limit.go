@@ -4,13 +4,12 @@ package limit
 
 import (
 	"math"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dop251/goja"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
@@ -115,19 +114,11 @@ func integer(vm *js.VM, name string, v goja.Value, least, most int) int {
 	return int(n)
 }
 
-// span is a number of seconds, or the text of a duration, also in days. It is 0 for anything else.
+// span is a number of seconds, or the text of a duration. It is 0 for anything else.
 func span(v goja.Value) time.Duration {
 	if goja.IsNumber(v) {
 		return time.Duration(min(max(v.ToFloat(), 0), 2*ratelimit.MaxWindow.Seconds()) * float64(time.Second))
 	}
-	text := v.String()
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 8)
-		if err != nil {
-			return 0
-		}
-		return time.Duration(n) * 24 * time.Hour //nolint:gosec // below 256
-	}
-	d, _ := time.ParseDuration(text) // 0 if it is none
+	d, _ := duration.Parse(v.String()) // 0 if it is none
 	return d
 }

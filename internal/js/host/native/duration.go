@@ -6,10 +6,11 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Duration reads a time: a number of seconds or the text of a Go duration.
+// Duration reads a time: a number of seconds or the text of a duration.
 func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 	switch {
 	case goja.IsNumber(v):
@@ -19,7 +20,7 @@ func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 		}
 		return time.Duration(min(max(seconds, 0), math.MaxInt32) * float64(time.Second))
 	case goja.IsString(v):
-		d, err := time.ParseDuration(v.String())
+		d, err := duration.Parse(v.String())
 		if err != nil {
 			vm.ThrowType("%s(): %q is not a duration, expected one like \"200ms\" or a number of seconds", what, v.String())
 		}
