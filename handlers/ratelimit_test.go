@@ -128,7 +128,7 @@ func TestRateLimitEncoding(t *testing.T) {
 	}
 }
 
-// Counts that the previous release has made stay with their limits, also if those move before the client's next request.
+// Counts that format 2 has made stay with their limits, also if those move before the client's next request.
 func TestRateLimitFormerPositions(t *testing.T) {
 	const (
 		reads  = `{"rate-limit": {"limit": 3, "window": "1d"}, "when": "method('GET')"}`

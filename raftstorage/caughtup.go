@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/state"
-	"github.com/dgate-io/caddy-dgate/internal/state/atomicfile"
 )
 
 var errNotJoined = errors.New("this node has not joined its cluster yet")

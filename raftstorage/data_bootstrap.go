@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/state"
-	"github.com/dgate-io/caddy-dgate/internal/state/atomicfile"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/state"
-	"github.com/dgate-io/caddy-dgate/internal/state/atomicfile"
 )
 
 // nameLayout is the end of a file name. Names sort by time.
@@ -76,21 +76,13 @@ func (s series) add(now time.Time, write func(io.Writer) error) (file File, err 
 	if err := atomicfile.Remove(temp); err != nil {
 		return File{}, err
 	}
-	f, err := os.OpenFile(filepath.Clean(temp), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	err = atomicfile.Stream(file.Path, atomicfile.Options{Temp: temp}, func(f *os.File) (err error) {
+		if err = write(f); err == nil {
+			file.Size, err = verify(temp)
+		}
+		return err
+	})
 	if err != nil {
-		return File{}, err
-	}
-	defer func() { err = errors.Join(err, atomicfile.Remove(temp)) }()
-	if err = write(f); err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return File{}, err
-	}
-	if file.Size, err = verify(temp); err != nil {
-		return File{}, err
-	}
-	if err := os.Rename(temp, file.Path); err != nil {
 		return File{}, err
 	}
 	return file, atomicfile.SyncDir(s.dir)

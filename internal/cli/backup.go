@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"filippo.io/age/armor"
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
@@ -131,36 +133,19 @@ func readKeys(name string) ([]byte, error) {
 	return text.Decode(data)
 }
 
-// writeWhole writes a file that is there in full or not at all.
-func writeWhole(name string, force bool, write func(io.Writer) error) (err error) {
+// writeWhole writes a file atomically.
+func writeWhole(name string, force bool, write func(io.Writer) error) error {
 	if _, err := os.Lstat(name); err == nil && !force {
 		return fmt.Errorf("%s exists; use --force to overwrite it", name)
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*") // nobody else can read it
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }() // of what did not become the file
-	buffered := bufio.NewWriterSize(f, 1<<20)
-	err = write(buffered)
-	if err == nil {
-		err = buffered.Flush()
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err != nil {
-		return err
-	}
-	if !force {
-		if err := os.Link(f.Name(), name); err == nil || errors.Is(err, os.ErrExist) {
-			return err // which replaces nothing that came meanwhile
+	temp := filepath.Join(filepath.Dir(name), "."+filepath.Base(name)+"."+rand.Text()[:10])
+	return atomicfile.Stream(name, atomicfile.Options{Temp: temp, NoReplace: !force}, func(f *os.File) error {
+		buffered := bufio.NewWriterSize(f, 1<<20)
+		if err := write(buffered); err != nil {
+			return err
 		}
-	}
-	return os.Rename(f.Name(), name)
+		return buffered.Flush()
+	})
 }
 
 func (s *session) restoreCommand() *cobra.Command {

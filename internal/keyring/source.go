@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/dgate-io/caddy-dgate/internal/state/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
@@ -69,8 +69,5 @@ func writeKey(path string, key []byte) error {
 	if err := atomicfile.Remove(path + ".new"); err != nil { // a leftover may have other permissions
 		return err
 	}
-	if err := atomicfile.Write(path, []byte(hex.EncodeToString(key)+"\n"), true); err != nil {
-		return errors.Join(err, atomicfile.Remove(path+".new"))
-	}
-	return nil
+	return atomicfile.Write(path, []byte(hex.EncodeToString(key)+"\n"), true)
 }

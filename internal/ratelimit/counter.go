@@ -190,7 +190,7 @@ func (c *counter) refund(r Receipt, now int64) bool {
 	c.own.sum -= uint64(r.cost)
 	c.pour(-int64(r.cost), maxDebt, now)
 	if c.unsent >= int64(r.cost) && !c.exposed {
-		c.own.total -= uint64(r.cost) // the previous release takes any growth for requests
+		c.own.total -= uint64(r.cost) // format 2 takes any growth for requests
 	} else {
 		c.own.total++
 		c.refunded = true

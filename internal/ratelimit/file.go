@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 )
 
 // saving is between two times that counts are saved.
 const saving = time.Minute
 
-// extraSuffix names a second file. While the cluster is mixed, it has what the previous release cannot read, so that a
+// extraSuffix names a second file. While the cluster is mixed, it has what format 2 cannot read, so that a
 // node can be rolled back.
 const extraSuffix = ".extra"
 
@@ -88,33 +90,25 @@ func (l *Limiter) save(path string) error {
 	if err := l.write(path, snapshot, (*counter).durable); err != nil {
 		return err
 	}
-	if err := os.Remove(path + extraSuffix); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return atomicfile.Remove(path + extraSuffix)
 }
 
-// write replaces a file, which is there as a whole or not at all.
+// write replaces a file atomically.
 func (l *Limiter) write(path string, k kind, selected func(*counter) bool) error {
-	temp := path + ".new"
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) //nolint:gosec // it is in the data directory
-	if err != nil {
-		return err
-	}
-	w := bufio.NewWriter(f) // Flush returns the first error
-	_, _ = w.Write(make([]byte, 8))
-	_ = l.snapshot(k, selected, func(message []byte) error {
-		_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
-		_, err := w.Write(message)
+	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
+		w := bufio.NewWriter(f) // Flush returns the first error
+		_, _ = w.Write(make([]byte, 8))
+		_ = l.snapshot(k, selected, func(message []byte) error {
+			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
+			_, err := w.Write(message)
+			return err
+		})
+		if err := w.Flush(); err != nil {
+			return err
+		}
+		_, err := f.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(l.now())), 0) //nolint:gosec // positive
 		return err
 	})
-	if err = w.Flush(); err == nil {
-		_, err = f.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(l.now())), 0) //nolint:gosec // positive
-	}
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temp, path)
 }
 
 var errFile = errors.New("it is damaged")

@@ -15,7 +15,7 @@ import (
 type kind byte
 
 const (
-	legacy    kind = 1 + iota // the only kind that the previous release reads, for updates and snapshots
+	legacy    kind = 1 + iota // the only kind that format 2 reads, for updates and snapshots
 	update                    // what the sender has admitted in the last interval
 	snapshot                  // counts of any age
 	positions                 // not counts, but entries of [position]

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// The previous release derives the keys of a limit from its position in a list of steps, and keys are hashes, so its
-// counters cannot be renamed. Instead, the limiter remembers the positions that each limit had, and claims add the
-// counters of those positions to their own. While the cluster has nodes of that release, all nodes count by position.
+// Format 2, that of the release 8adf29e, derives the keys of a limit from its position in a list of steps. Keys are
+// hashes, so its counters cannot be renamed. Instead, the limiter remembers the positions that each limit had, and claims
+// add the counters of those positions to their own. While the cluster has nodes of format 2, all nodes count by position.
 
 // upgrade is the state of the transition.
 type upgrade struct {
@@ -27,10 +27,10 @@ type position struct {
 	window, expires int64
 }
 
-// Mixed reports whether the cluster may have nodes of the previous release.
+// Mixed reports whether the cluster may have nodes of format 2.
 func (l *Limiter) Mixed() bool { return l.upgrade.mixed.Load() }
 
-// SetMixed sets what Mixed reports. While it is true, messages and the file have the format of that release.
+// SetMixed sets what Mixed reports. While it is true, messages and the file have format 2.
 func (l *Limiter) SetMixed(mixed bool) {
 	u := &l.upgrade
 	if u.mixed.Load() == mixed {

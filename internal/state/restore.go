@@ -10,7 +10,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
-	"github.com/dgate-io/caddy-dgate/internal/state/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 )
 
 // Restore replaces the state by a snapshot. The snapshot is written to a file of its own and

@@ -101,17 +101,17 @@ func (l *RateLimit) key(at place, who client) ratelimit.Key {
 	return ratelimit.NewKey(at.owner.Kind, at.owner.Namespace, at.owner.Name, at.when, l.id, who.kind, who.id)
 }
 
-// positionKey returns the key that the previous release uses at a step.
+// positionKey returns the key that format 2 uses at a step.
 func (l *RateLimit) positionKey(step string, who client) ratelimit.Key {
 	return ratelimit.NewKey(step, l.id, who.kind, who.id)
 }
 
-// hasPosition reports whether the previous release can run the limit as a step.
+// hasPosition reports whether format 2 can run the limit as a step.
 func (l *RateLimit) hasPosition() bool {
 	return !l.env.Site && l.Name == "" && l.Period == "" && !l.countsTokens()
 }
 
-// byPosition reports whether requests must be counted where nodes of the previous release look for them.
+// byPosition reports whether requests must be counted where nodes of format 2 look for them.
 func (l *RateLimit) byPosition() bool { return l.hasPosition() && l.env.Limiter.Mixed() }
 
 // claim returns the claim of one request, and the result of key.

@@ -48,7 +48,7 @@ func uses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[use] {
 	}
 }
 
-// RecordPositions tells a limiter under which steps the previous release counts the limits of a table. It is for the
+// RecordPositions tells a limiter under which steps format 2 counts the limits of a table. It is for the
 // dgate app.
 func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 	seen := map[ratelimit.Key]bool{} // two steps with one identity have counted the same requests

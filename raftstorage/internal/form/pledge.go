@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state/atomicfile"
 )
 
 // File is the name of the file with what a server has promised before it was in a cluster.

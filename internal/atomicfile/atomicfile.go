@@ -1,0 +1,82 @@
+// Package atomicfile replaces files atomically.
+package atomicfile
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+)
+
+// Options adjust [Stream].
+type Options struct {
+	// Temp is the temporary file, which must not exist. Default: the path with ".new", which is overwritten.
+	Temp string
+	// NoSync leaves the contents in the operating system's cache.
+	NoSync bool
+	// NoReplace fails if the path exists, on file systems with hard links.
+	NoReplace bool
+}
+
+// Stream replaces a file atomically with what write produces, with mode 0600. It leaves no temporary file after an
+// error, because the disk may be full. The new name is durable only after [SyncDir].
+func Stream(path string, o Options, write func(*os.File) error) error {
+	temp, flag := o.Temp, os.O_EXCL
+	if temp == "" {
+		temp, flag = path+".new", os.O_TRUNC
+	}
+	f, err := os.OpenFile(filepath.Clean(temp), os.O_WRONLY|os.O_CREATE|flag, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if info, _ := os.Lstat(temp); info != nil && info.Mode().IsRegular() { // a link is not ours
+			_ = os.Remove(temp) // the error of the write matters more
+		}
+	}()
+	if err = write(f); err == nil && !o.NoSync {
+		err = f.Sync()
+	}
+	if err = cmp.Or(err, f.Close()); err != nil {
+		return err
+	}
+	if o.NoReplace {
+		if err := os.Link(temp, path); err == nil || errors.Is(err, os.ErrExist) {
+			return err
+		}
+	}
+	return os.Rename(temp, path)
+}
+
+// Write is [Stream] for a small file. With sync, the file also survives a power failure.
+func Write(path string, data []byte, sync bool) error {
+	err := Stream(path, Options{NoSync: !sync}, func(f *os.File) error {
+		_, err := f.Write(data)
+		return err
+	})
+	if err != nil || !sync {
+		return err
+	}
+	return SyncDir(filepath.Dir(path))
+}
+
+// Remove deletes a file, if it is there.
+func Remove(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// SyncDir makes renames in a directory durable. Windows needs no such thing.
+func SyncDir(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
