@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
 // maxBody is how much of a body is kept, in bytes.
@@ -70,47 +71,26 @@ func joined(header http.Header) map[string]string {
 	return all
 }
 
-// recorder keeps an answer, as far as it is shown.
-type recorder struct {
-	header, sent http.Header
-	status       int
-	body         []byte
-	size         int
-}
+// shownBody keeps the first maxBody bytes of a body.
+type shownBody []byte
 
-// Header implements [http.ResponseWriter].
-func (w *recorder) Header() http.Header { return w.header }
-
-// WriteHeader implements [http.ResponseWriter].
-func (w *recorder) WriteHeader(status int) {
-	if w.status != 0 || status < http.StatusOK && status != http.StatusSwitchingProtocols {
-		return
-	}
-	w.status, w.sent = status, w.header.Clone()
-}
-
-// Write implements [http.ResponseWriter].
-func (w *recorder) Write(p []byte) (int, error) {
-	w.WriteHeader(http.StatusOK)
-	w.size += len(p)
-	w.body = append(w.body, p[:min(len(p), maxBody-len(w.body))]...)
+// Write implements [io.Writer].
+func (b *shownBody) Write(p []byte) (int, error) {
+	*b = append(*b, p[:min(len(p), maxBody-len(*b))]...)
 	return len(p), nil
 }
 
-// Flush implements [http.Flusher].
-func (w *recorder) Flush() { w.WriteHeader(http.StatusOK) }
-
-// fill completes an answer.
-func (w *recorder) fill(answer *adminext.ModuleTestResult) {
-	w.WriteHeader(http.StatusOK)
-	answer.Status, answer.Size, answer.Headers = w.status, w.size, []string{}
-	for name, values := range w.sent {
+// fill copies a recorded response into a result.
+func fill(answer *adminext.ModuleTestResult, w *httpwriter.Recorder, body shownBody) {
+	w.Flush()
+	answer.Status, answer.Size, answer.Headers = w.Status, w.Size, []string{}
+	for name, values := range w.Sent {
 		for _, value := range values {
 			answer.Headers = append(answer.Headers, name+": "+value)
 		}
 	}
 	slices.Sort(answer.Headers)
-	if utf8.Valid(w.body) || len(w.body) == maxBody {
-		answer.Body = strings.ToValidUTF8(string(w.body), "\uFFFD")
+	if utf8.Valid(body) || len(body) == maxBody {
+		answer.Body = strings.ToValidUTF8(string(body), "\uFFFD")
 	}
 }

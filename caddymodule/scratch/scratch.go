@@ -22,6 +22,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -130,11 +131,12 @@ func ask(ctx context.Context, gateway *offline.Gateway, request *http.Request, a
 
 // serve has the gateway answer, and survives what a server would: handlers panic to break an answer off.
 func serve(gateway *offline.Gateway, request *http.Request, answer *adminext.ModuleTestResult) (err error) {
-	w := &recorder{header: http.Header{}}
+	var body shownBody
+	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &body}
 	defer func() {
 		p := recover()
 		answer.Broken = p != nil
-		w.fill(answer)
+		fill(answer, w, body)
 		if p != nil && p != http.ErrAbortHandler { //nolint:errorlint // as net/http compares it
 			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
 // Attempt is one call of [TryService].
@@ -27,7 +28,8 @@ type Attempt struct {
 // copy of the request.
 func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
-	extra, outer, held := state.Extra(), state.Answered, &heldResponse{ResponseWriter: w, request: r, earlier: state.Fault}
+	extra, outer, held := state.Extra(), state.Answered, &heldResponse{request: r, earlier: state.Fault}
+	held.ResponseWriter, held.Hook = w, held
 	extra.Service, extra.RetryOn = a.Service, nil
 	defer func() { state.Answered = outer }()
 	state.Answered = func(res *http.Response, err error) {
@@ -38,7 +40,7 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 		case err != nil:
 		case !a.Last && slices.Contains(extra.RetryOn, res.StatusCode):
 			_ = res.Body.Close() // the next attempt must not wait for it
-			res.Body, res.ContentLength, held.decided, held.discards = http.NoBody, 0, true, true
+			res.Body, res.ContentLength, held.decided, held.Drop = http.NoBody, 0, true, true
 		default:
 			if held.decided = true; a.Observe != nil {
 				a.Observe(res)
@@ -49,10 +51,10 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 		return false, next.ServeHTTP(w, r)
 	}
 	header := w.Header().Clone()
-	if err = next.ServeHTTP(held, r); err != nil && !held.decided {
-		held.decide(request.StatusOf(err))
+	if err = next.ServeHTTP(held, r); err != nil {
+		held.BeforeHeader(request.StatusOf(err))
 	}
-	if !held.discards {
+	if !held.Drop {
 		return false, err
 	}
 	extra.FailedOver = true
@@ -63,54 +65,19 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 
 // heldResponse discards a response if the request is to be tried elsewhere.
 type heldResponse struct {
-	http.ResponseWriter
-	request           *http.Request
-	earlier           *gateway.Fault // that of another service
-	decided, discards bool
+	httpwriter.Interceptor
+	request *http.Request
+	earlier *gateway.Fault // that of another service
+	decided bool
 }
 
-// decide discards an error response that follows from a failure of the service, also if a hook has written it.
-func (h *heldResponse) decide(status int) {
-	failed := request.StateOf(h.request).Fault != h.earlier
-	h.decided, h.discards = true, failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
-}
-
-// WriteHeader implements [http.ResponseWriter].
-func (h *heldResponse) WriteHeader(status int) {
+// BeforeHeader discards an error response that follows from a failure of the service, also if a hook has written it.
+func (h *heldResponse) BeforeHeader(status int) {
 	if !h.decided && status >= http.StatusOK {
-		h.decide(status)
-	}
-	if !h.discards {
-		h.ResponseWriter.WriteHeader(status)
+		failed := request.StateOf(h.request).Fault != h.earlier
+		h.decided, h.Drop = true, failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
 	}
 }
-
-// passes writes the implicit header, and reports whether the response goes to the client.
-func (h *heldResponse) passes() bool {
-	if !h.decided {
-		h.WriteHeader(http.StatusOK)
-	}
-	return !h.discards
-}
-
-// Write implements [http.ResponseWriter].
-func (h *heldResponse) Write(p []byte) (int, error) {
-	if !h.passes() {
-		return len(p), nil
-	}
-	return h.ResponseWriter.Write(p)
-}
-
-// FlushError supports [http.ResponseController].
-func (h *heldResponse) FlushError() error {
-	if !h.passes() {
-		return nil
-	}
-	return http.NewResponseController(h.ResponseWriter).Flush()
-}
-
-// Unwrap supports [http.ResponseController].
-func (h *heldResponse) Unwrap() http.ResponseWriter { return h.ResponseWriter }
 
 // Proxied reports whether an upstream has been tried for a request.
 func Proxied(r *http.Request) bool { return request.StateOf(r).Upstream() != "" }

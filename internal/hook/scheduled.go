@@ -7,6 +7,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -18,7 +19,7 @@ func RunScheduled(ctx context.Context, vm *js.VM, info Info, schedule string, du
 		return nil, err
 	}
 	info.Late = true
-	s := NewScope(nobody{}, r, info)
+	s := NewScope(httpwriter.Discard{}, r, info)
 	f := s.bind(vm)
 	f.hook = Scheduled
 	run := vm.StartWith(f.enter(true), Scheduled, f, func() []goja.Value {
@@ -31,10 +32,3 @@ func RunScheduled(ctx context.Context, vm *js.VM, info Info, schedule string, du
 	f.late.answered()
 	return s.Linger(), err
 }
-
-// nobody gets what a script answers without a request.
-type nobody struct{}
-
-func (nobody) Header() http.Header         { return http.Header{} }
-func (nobody) WriteHeader(int)             {}
-func (nobody) Write(p []byte) (int, error) { return len(p), nil }

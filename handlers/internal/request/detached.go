@@ -7,6 +7,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
 // Prepare gives a request that no client sent its own placeholders and state, and a copy of vars.
@@ -32,15 +34,4 @@ func Detach(ctx context.Context, r *http.Request, w http.ResponseWriter) *http.R
 }
 
 // Discard returns a response writer that discards everything.
-func Discard() http.ResponseWriter { return &discardWriter{http.Header{}} }
-
-type discardWriter struct{ header http.Header }
-
-// Header implements [http.ResponseWriter].
-func (w *discardWriter) Header() http.Header { return w.header }
-
-// Write implements [http.ResponseWriter].
-func (*discardWriter) Write(p []byte) (int, error) { return len(p), nil }
-
-// WriteHeader implements [http.ResponseWriter].
-func (*discardWriter) WriteHeader(int) {}
+func Discard() http.ResponseWriter { return httpwriter.Discard{} }

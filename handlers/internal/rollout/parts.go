@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
 // parts are the named values that a rehearsal compares, such as "response header Location".
@@ -60,51 +61,27 @@ func effectParts(effects []rehearsal.Effect) (parts, error) {
 
 // responseRecorder records the response of a replay.
 type responseRecorder struct {
-	header http.Header
-	status int
-	sent   http.Header
-	body   hash.Hash
-	length int
+	httpwriter.Recorder
+	hash hash.Hash // of the body
 }
 
 func newResponseRecorder(header http.Header) *responseRecorder {
-	return &responseRecorder{header: header, body: sha256.New()}
+	sum := sha256.New()
+	return &responseRecorder{httpwriter.Recorder{Discard: httpwriter.Discard(header), Body: sum}, sum}
 }
-
-// Header implements [http.ResponseWriter].
-func (w *responseRecorder) Header() http.Header { return w.header }
-
-// WriteHeader implements [http.ResponseWriter].
-func (w *responseRecorder) WriteHeader(status int) {
-	if w.status == 0 && status >= 200 {
-		w.status, w.sent = status, w.header.Clone()
-	}
-}
-
-// Write implements [http.ResponseWriter].
-func (w *responseRecorder) Write(p []byte) (int, error) {
-	w.WriteHeader(http.StatusOK)
-	w.length += len(p)
-	return w.body.Write(p)
-}
-
-// FlushError supports [http.ResponseController].
-func (*responseRecorder) FlushError() error { return nil }
 
 // parts splits the response, without headers that depend on the time.
 func (w *responseRecorder) parts() parts {
-	if w.sent == nil {
-		w.sent = w.header
-	}
-	p := parts{"response body": string(w.body.Sum(nil))}
-	for name, values := range w.sent {
+	w.Flush()
+	p := parts{"response body": string(w.hash.Sum(nil))}
+	for name, values := range w.Sent {
 		switch name {
 		case "Date", "Age", "Ratelimit", "Retry-After":
 		default:
 			p["response header "+name] = strings.Join(values, "\n")
 		}
 	}
-	if w.length > 0 {
+	if w.Size > 0 {
 		delete(p, "response header Content-Length") // it follows from the body
 	}
 	return p

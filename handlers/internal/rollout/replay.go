@@ -124,7 +124,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		return result
 	}
 	result.policy, result.reason = state.Policy, state.Reason
-	result.status = (&request.Writer{Status: to.status, Complete: true}).FinalStatus(err)
+	result.status = (&request.Writer{Status: to.Status, Complete: true}).FinalStatus(err)
 	if err != nil && result.reason == "" {
 		result.reason = request.Reason(err)
 	}

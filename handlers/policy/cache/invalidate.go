@@ -1,7 +1,6 @@
 package cache
 
 import (
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -9,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
 // storeSet has the stores of all caches, because the route that changes a URL may have other options than the one
@@ -40,24 +41,25 @@ func (s *storeSet) all() []*cacheStore {
 
 // serveUnsafe forwards a request that may change resources, such as POST.
 func (c *Cache) serveUnsafe(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, k cacheKey) error {
-	v := &invalidator{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, stores: c.stores, slot: k.slot}
+	v := &invalidator{stores: c.stores, slot: k.slot}
+	v.ResponseWriter, v.Hook = w, v
 	err := next.ServeHTTP(v, r)
 	if err == nil {
-		v.respond(http.StatusOK)
+		v.BeforeHeader(http.StatusOK)
 	}
 	return err
 }
 
 // invalidator invalidates URLs after a successful unsafe request (RFC 9111, section 4.4), before the client sees the status.
 type invalidator struct {
-	caddyhttp.ResponseWriterWrapper
+	httpwriter.Interceptor
 	stores    *storeSet
 	slot      slot
 	responded bool
 }
 
-// respond is called before anything is sent. Only the first final status counts.
-func (v *invalidator) respond(status int) {
+// BeforeHeader invalidates if the first final status is no error.
+func (v *invalidator) BeforeHeader(status int) {
 	if v.responded || status < 200 {
 		return
 	}
@@ -108,28 +110,4 @@ func authority(u *url.URL) string {
 		return strings.TrimSuffix(strings.ToLower(u.Host), ":443")
 	}
 	return strings.TrimSuffix(strings.ToLower(u.Host), ":80")
-}
-
-// WriteHeader implements [http.ResponseWriter].
-func (v *invalidator) WriteHeader(status int) {
-	v.respond(status)
-	v.ResponseWriter.WriteHeader(status)
-}
-
-// Write implements [http.ResponseWriter].
-func (v *invalidator) Write(p []byte) (int, error) {
-	v.respond(http.StatusOK)
-	return v.ResponseWriter.Write(p)
-}
-
-// ReadFrom implements [io.ReaderFrom].
-func (v *invalidator) ReadFrom(r io.Reader) (int64, error) {
-	v.respond(http.StatusOK)
-	return v.ResponseWriterWrapper.ReadFrom(r)
-}
-
-// FlushError is what [http.ResponseController] calls.
-func (v *invalidator) FlushError() error {
-	v.respond(http.StatusOK)
-	return http.NewResponseController(v.ResponseWriter).Flush()
 }

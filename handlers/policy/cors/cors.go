@@ -18,6 +18,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
 // CORS enables cross-origin resource sharing. It responds to preflight requests and sets CORS headers on all
@@ -150,8 +151,9 @@ func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}
-	a := &responseWriter{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, cors: c, origin: origin}
-	a.setHeaders() // for failures, which others write
+	a := &responseWriter{cors: c, origin: origin}
+	a.ResponseWriter, a.Hook = w, a
+	a.BeforeHeader(0) // for errors, which Caddy writes
 	return next.ServeHTTP(a, r)
 }
 
@@ -189,16 +191,15 @@ func (c *CORS) setOrigin(response http.Header, origin string) {
 	}
 }
 
-// responseWriter puts the headers on a response, whoever writes it.
+// responseWriter adds the CORS headers to a response.
 type responseWriter struct {
-	caddyhttp.ResponseWriterWrapper
-	cors    *CORS
-	origin  string // of the page; empty if there is none
-	written bool
+	httpwriter.Interceptor
+	cors   *CORS
+	origin string // of the page; empty if there is none
 }
 
-// setHeaders replaces the upstream's CORS headers.
-func (a *responseWriter) setHeaders() {
+// BeforeHeader replaces the upstream's CORS headers.
+func (a *responseWriter) BeforeHeader(int) {
 	header := a.Header()
 	for name := range header {
 		if strings.HasPrefix(name, "Access-Control-") {
@@ -215,31 +216,6 @@ func (a *responseWriter) setHeaders() {
 	if len(a.cors.ExposeHeaders) > 0 {
 		header.Set("Access-Control-Expose-Headers", strings.Join(a.cors.ExposeHeaders, ", "))
 	}
-}
-
-// WriteHeader implements [http.ResponseWriter].
-func (a *responseWriter) WriteHeader(status int) {
-	if !a.written {
-		a.written = status >= 200 || status == http.StatusSwitchingProtocols
-		a.setHeaders()
-	}
-	a.ResponseWriter.WriteHeader(status)
-}
-
-// Write implements [http.ResponseWriter].
-func (a *responseWriter) Write(p []byte) (int, error) {
-	if !a.written {
-		a.WriteHeader(http.StatusOK)
-	}
-	return a.ResponseWriter.Write(p)
-}
-
-// FlushError is what [http.ResponseController] calls.
-func (a *responseWriter) FlushError() error {
-	if !a.written {
-		a.WriteHeader(http.StatusOK)
-	}
-	return http.NewResponseController(a.ResponseWriter).Flush()
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:

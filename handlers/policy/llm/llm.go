@@ -78,7 +78,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	}
 
 	provider, model := &upstream{call: c}, ""
-	client := &meter{ResponseWriter: w, call: c, proxied: func() bool { return provider.meter != nil }}
+	client := newMeter(w, c, func() bool { return provider.meter != nil })
 	ctx, release := provider.detach(r.Context())
 	defer release()
 	defer func() { l.report(r, client, provider.end(), model) }() // also if the response breaks off

@@ -7,6 +7,8 @@ import (
 	"iter"
 	"net/http"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
 // statusClientClosed is what Caddy's reverse proxy writes after the client has left.
@@ -14,7 +16,7 @@ const statusClientClosed = 499
 
 // meter reads the token counts of a response while it passes to the client.
 type meter struct {
-	http.ResponseWriter
+	httpwriter.Interceptor
 	call    *call
 	counts  counts
 	proxied func() bool // reports whether another meter has read the provider's response; may be nil
@@ -25,15 +27,20 @@ type meter struct {
 	filters bool           // whether reader writes to the client, instead of getting a copy
 }
 
-// WriteHeader implements [http.ResponseWriter].
-func (m *meter) WriteHeader(status int) {
-	if m.status == 0 && status >= http.StatusOK {
+func newMeter(w http.ResponseWriter, c *call, proxied func() bool) *meter {
+	m := &meter{call: c, proxied: proxied}
+	m.ResponseWriter, m.Hook, m.Body = w, m, (*meteredBody)(m)
+	return m
+}
+
+// BeforeHeader starts to meter a successful response.
+func (m *meter) BeforeHeader(status int) {
+	if status >= http.StatusOK {
 		m.call.body.Store(nil)
 		if m.status = status; status < http.StatusMultipleChoices && (m.proxied == nil || !m.proxied()) {
 			m.begin(m.Header())
 		}
 	}
-	m.ResponseWriter.WriteHeader(status)
 }
 
 // begin chooses the reader of the body.
@@ -57,12 +64,12 @@ func (m *meter) begin(h http.Header) {
 	}
 }
 
-// Write implements [http.ResponseWriter].
-func (m *meter) Write(p []byte) (int, error) {
-	if m.status == 0 {
-		m.WriteHeader(http.StatusOK)
-	}
-	if err := m.count(p); m.filters { // otherwise, a body that cannot be read is estimated
+// meteredBody is a meter as the destination of the body.
+type meteredBody meter
+
+// Write implements [io.Writer].
+func (m *meteredBody) Write(p []byte) (int, error) {
+	if err := (*meter)(m).count(p); m.filters { // otherwise, a body that cannot be read is estimated
 		return len(p), err
 	}
 	return m.ResponseWriter.Write(p)
@@ -75,17 +82,6 @@ func (m *meter) count(p []byte) (err error) {
 	}
 	return err
 }
-
-// FlushError supports [http.ResponseController].
-func (m *meter) FlushError() error {
-	if m.status == 0 {
-		m.WriteHeader(http.StatusOK)
-	}
-	return http.NewResponseController(m.ResponseWriter).Flush()
-}
-
-// Unwrap supports [http.ResponseController].
-func (m *meter) Unwrap() http.ResponseWriter { return m.ResponseWriter }
 
 func (m *meter) responded() bool { return m.status != 0 && m.status != statusClientClosed }
 

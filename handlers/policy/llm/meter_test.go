@@ -29,7 +29,7 @@ type response struct {
 // pass sends the parts of a body through a meter, for a request whose input is estimated at 7 tokens.
 func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.ResponseRecorder, _ policy.Usage) {
 	client = httptest.NewRecorder()
-	m := &meter{ResponseWriter: client, call: &call{hideUsage: hideUsage, estimate: 7}}
+	m := newMeter(client, &call{hideUsage: hideUsage, estimate: 7}, nil)
 	m.Header().Set("Content-Type", r.media)
 	m.Header().Set("Content-Encoding", r.encoding)
 	m.WriteHeader(http.StatusOK)
@@ -109,7 +109,7 @@ func TestHiddenUsage(t *testing.T) {
 		}
 		for _, encoding := range []string{"", "gzip"} {
 			client := httptest.NewRecorder()
-			m := &meter{ResponseWriter: client, call: &call{hideUsage: true}}
+			m := newMeter(client, &call{hideUsage: true}, nil)
 			m.Header().Set("Content-Type", eventStream)
 			m.Header().Set("Content-Encoding", encoding)
 			z := gzip.NewWriter(m)

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
 // lingerTime is how long the rest of a response is read for its usage when nobody else wants it. A client that leaves
@@ -22,22 +24,10 @@ type upstream struct {
 
 	mu     sync.Mutex // a hook may read the body on another goroutine
 	body   io.ReadCloser
-	meter  *meter // nil without a response
-	output output
-	err    error // the end of body
+	meter  *meter       // nil without a response
+	output bytes.Buffer // what the meter passes on
+	err    error        // the end of body
 }
-
-// output receives what the meter passes on.
-type output struct {
-	bytes.Buffer
-	header http.Header
-}
-
-// Header implements [http.ResponseWriter].
-func (o *output) Header() http.Header { return o.header }
-
-// WriteHeader implements [http.ResponseWriter].
-func (*output) WriteHeader(int) {}
 
 // detach returns a context that ends with that of the client, but lingerTime later if usage is expected. The caller
 // must call release.
@@ -60,9 +50,8 @@ func (u *upstream) detach(client context.Context) (ctx context.Context, release 
 
 // observe replaces the body of a successful response.
 func (u *upstream) observe(res *http.Response) {
-	u.output.header = res.Header
-	u.meter = &meter{ResponseWriter: &u.output, call: u.call}
-	if u.meter.WriteHeader(res.StatusCode); u.meter.reader == nil {
+	u.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &u.output}, u.call, nil)
+	if u.meter.BeforeHeader(res.StatusCode); u.meter.reader == nil {
 		return
 	}
 	if u.meter.filters {

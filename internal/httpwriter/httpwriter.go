@@ -1,0 +1,113 @@
+// Package httpwriter has response writers that intercept, record or discard a response.
+package httpwriter
+
+import (
+	"io"
+	"net/http"
+)
+
+// Final reports whether a status ends the headers of a response.
+func Final(status int) bool {
+	return status >= http.StatusOK || status == http.StatusSwitchingProtocols
+}
+
+// Interceptor calls a hook before a header is written, by whichever method. The hook can embed it, to save an allocation.
+type Interceptor struct {
+	http.ResponseWriter
+	// Hook sees the informational headers and the final one. It may set Body and Drop.
+	Hook interface{ BeforeHeader(status int) }
+	// Body receives the body in place of the ResponseWriter, unless it is nil.
+	Body io.Writer
+	// Drop discards the response.
+	Drop bool
+
+	final bool
+}
+
+// WriteHeader implements [http.ResponseWriter].
+func (w *Interceptor) WriteHeader(status int) {
+	if !w.final {
+		w.final = Final(status)
+		w.Hook.BeforeHeader(status)
+	}
+	if !w.Drop {
+		w.ResponseWriter.WriteHeader(status)
+	}
+}
+
+// body writes the implicit header, and returns the destination of the body.
+func (w *Interceptor) body() io.Writer {
+	if !w.final {
+		w.WriteHeader(http.StatusOK)
+	}
+	switch {
+	case w.Drop:
+		return io.Discard
+	case w.Body != nil:
+		return w.Body
+	}
+	return w.ResponseWriter
+}
+
+// Write implements [http.ResponseWriter].
+func (w *Interceptor) Write(p []byte) (int, error) { return w.body().Write(p) }
+
+// ReadFrom implements [io.ReaderFrom].
+func (w *Interceptor) ReadFrom(r io.Reader) (int64, error) { return io.Copy(w.body(), r) }
+
+// FlushError supports [http.ResponseController].
+func (w *Interceptor) FlushError() error {
+	if w.body(); w.Drop {
+		return nil
+	}
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// Push implements [http.Pusher], which Caddy's push directive needs.
+func (w *Interceptor) Push(target string, options *http.PushOptions) error {
+	if pusher, ok := w.ResponseWriter.(http.Pusher); ok {
+		return pusher.Push(target, options)
+	}
+	return http.ErrNotSupported
+}
+
+// Unwrap supports [http.ResponseController].
+func (w *Interceptor) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// Discard discards a response. Its value is the header.
+type Discard http.Header
+
+// Header implements [http.ResponseWriter].
+func (w Discard) Header() http.Header { return http.Header(w) }
+
+// WriteHeader implements [http.ResponseWriter].
+func (Discard) WriteHeader(int) {}
+
+// Write implements [http.ResponseWriter].
+func (Discard) Write(p []byte) (int, error) { return len(p), nil }
+
+// Recorder records a response as a client would get it.
+type Recorder struct {
+	Discard
+	Body   io.Writer   // receives the body
+	Status int         // 0 until the final header is written
+	Sent   http.Header // the final header
+	Size   int         // of the body
+}
+
+// WriteHeader implements [http.ResponseWriter].
+func (w *Recorder) WriteHeader(status int) {
+	if w.Status == 0 && Final(status) {
+		w.Status, w.Sent = status, w.Header().Clone()
+	}
+}
+
+// Write implements [http.ResponseWriter].
+func (w *Recorder) Write(p []byte) (int, error) {
+	w.Flush()
+	w.Size += len(p)
+	return w.Body.Write(p)
+}
+
+// Flush implements [http.Flusher].
+func (w *Recorder) Flush() { w.WriteHeader(http.StatusOK) }
