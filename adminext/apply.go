@@ -3,34 +3,11 @@ package adminext
 import (
 	"net/http"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/batch"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
-
-// applied is what became of an operation, or would become of it.
-type applied struct {
-	Kind string            `json:"kind"`
-	Key  map[string]string `json:"key"`
-	// Action is one of created, changed, unchanged and deleted.
-	Action string `json:"action"`
-	// Version is that of the resource now; 0 if it does not exist.
-	Version uint64 `json:"version"`
-	// Fields are those that would change; for dry runs only.
-	Fields []resource.Difference `json:"fields,omitempty"`
-	// Uncompared and Uncompiled are what a dry run by a read token has left out.
-	Uncompared []string `json:"uncompared,omitempty"`
-	Uncompiled bool     `json:"uncompiled,omitempty"`
-}
-
-// applyBody is the data of the answer.
-type applyBody struct {
-	// Index is that of the change in the history; for dry runs, that of the last change before.
-	Index   uint64    `json:"index"`
-	Results []applied `json:"results"`
-	// ReadOnly is set if the caller could not apply the plan.
-	ReadOnly bool `json:"readOnly,omitempty"`
-}
 
 // apply makes several changes, all or none; with dryRun it says what it would do.
 func apply(c *call) (*reply, error) {
@@ -59,7 +36,7 @@ func (c *call) readBatch() ([]change.Change, error) {
 }
 
 // applyOrPlan applies the changes, or only reports their effects if dryRun is set.
-func (c *call) applyOrPlan(changes []change.Change, dryRun bool) (body applyBody, warnings []string, err error) {
+func (c *call) applyOrPlan(changes []change.Change, dryRun bool) (body adminapi.Applied, warnings []string, err error) {
 	if dryRun {
 		return c.planAll(changes)
 	}
@@ -70,8 +47,8 @@ func (c *call) applyOrPlan(changes []change.Change, dryRun bool) (body applyBody
 }
 
 // applyBodyOf is the data for changes that were made.
-func applyBodyOf(changes []change.Change, all change.Results) applyBody {
-	body := applyBody{Index: all.Transaction, Results: []applied{}}
+func applyBodyOf(changes []change.Change, all change.Results) adminapi.Applied {
+	body := adminapi.Applied{Index: all.Transaction, Results: []adminapi.Effect{}}
 	for i, r := range all.Each {
 		one := outcome(changes[i], r.Created, r.Changed)
 		if r.Object != nil {
@@ -82,10 +59,10 @@ func applyBodyOf(changes []change.Change, all change.Results) applyBody {
 	return body
 }
 
-func (c *call) planAll(changes []change.Change) (body applyBody, warnings []string, err error) {
+func (c *call) planAll(changes []change.Change) (body adminapi.Applied, warnings []string, err error) {
 	plan, err := c.plan(changes)
 	c.index = max(c.index, plan.Index)
-	body = applyBody{Index: c.db.VersionOf(plan.Index), Results: []applied{}, ReadOnly: c.review}
+	body = adminapi.Applied{Index: c.db.VersionOf(plan.Index), Results: []adminapi.Effect{}, ReadOnly: c.review}
 	for i, p := range plan.Each {
 		one := outcome(changes[i], p.Created, p.Changed)
 		one.Version, one.Fields = p.Version, p.Differences
@@ -95,15 +72,15 @@ func (c *call) planAll(changes []change.Change) (body applyBody, warnings []stri
 	return body, plan.Warnings, err
 }
 
-func outcome(c change.Change, created, changed bool) applied {
-	one := applied{Kind: c.Target().Kind, Key: c.Target().Fields(), Action: "unchanged"}
+func outcome(c change.Change, created, changed bool) adminapi.Effect {
+	one := adminapi.Effect{Kind: c.Target().Kind, Key: c.Target().Fields(), Action: adminapi.Unchanged}
 	switch {
 	case c.Object == nil:
-		one.Action = "deleted"
+		one.Action = adminapi.Deleted
 	case created:
-		one.Action = "created"
+		one.Action = adminapi.Created
 	case changed:
-		one.Action = "changed"
+		one.Action = adminapi.Changed
 	}
 	return one
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/batch"
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
@@ -210,7 +211,7 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 		return nil, err
 	}
 	if len(changes) == 0 {
-		body := applyBody{Results: []applied{}} // any index but 0 could be that of another change
+		body := adminapi.Applied{Results: []adminapi.Effect{}} // any index but 0 could be that of another change
 		return dataReply(http.StatusOK, body, append(undo.Warnings, "there is nothing to undo: everything is as it was before")), nil
 	}
 	origin := c.origin()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
 	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
@@ -72,7 +73,7 @@ func importFile(c *call) (*reply, error) {
 		return nil, err
 	}
 	return dataReply(http.StatusOK, struct {
-		applyBody
+		adminapi.Applied
 		Format string `json:"format"`
 	}{body, found.format}, append(append(warnings, found.warnings...), more...)), nil
 }

@@ -4,49 +4,15 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Member is a node of the cluster.
-type Member struct {
-	// ID is made with the node's data directory, and never used again without it.
-	ID string `json:"id"`
-	// Name is what people call the node.
-	Name string `json:"name"`
-	// Address is where the other nodes reach it, empty for a node on its own.
-	Address string `json:"address"`
-	// Role is one of voter, nonvoter and edge.
-	Role string `json:"role"`
-	// Leader is true for the node that leads.
-	Leader bool `json:"leader"`
-	// Self is true for the node that answers.
-	Self bool `json:"self"`
-	// Reachable is whether the node has answered the one that was asked.
-	Reachable bool `json:"reachable"`
-	// ClusterID is set if the node is in another cluster by now than the one that was asked.
-	ClusterID string `json:"clusterId,omitempty"`
-	// Version is that of DGate on the node.
-	Version string `json:"version"`
-	// Applied is the last entry that the node has applied.
-	Applied uint64 `json:"applied"`
-	// Lag is how many entries that is behind the leader.
-	Lag uint64 `json:"lag"`
-	// Hash is equal on all nodes that have applied the same entries.
-	Hash string `json:"hash"`
-	// LastContact is how long ago the leader has heard of the node, in nanoseconds.
-	LastContact time.Duration `json:"lastContact,omitempty"`
-	// Storage is "ok", or what the node cannot read or write.
-	Storage string `json:"storage"`
-	// Apart says why the node does not count although it is there: it and the one that was asked do not
-	// accept each other, or nobody reaches its address. It is not lost then.
-	Apart string `json:"apart,omitempty"`
-	// Problem says what is wrong, such as why the node has no vote yet.
-	Problem string `json:"problem,omitempty"`
-}
+type Member = adminapi.Member
 
 // tolerance is how many more voters can fail now, which is less while some are unreachable.
 func tolerance(members []Member) int {

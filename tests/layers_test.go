@@ -19,7 +19,7 @@ var layers = [][]string{
 	{"internal/change/candidate", "internal/text/codeframe", "internal/http1", "internal/js/jsx", "internal/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/schedule", "internal/js/sourcemap", "internal/gateway/tail", "internal/text", "internal/urlpath", "internal/version", "internal/watch", "types"},
 	{"internal/change/rehearsal", "internal/gateway/traffic"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt"},
-	{"internal/console", "internal/gateway/audit", "internal/gateway/explain", "internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest", "internal/importer/openapi", "internal/state"},
+	{"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain", "internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest", "internal/importer/openapi", "internal/state"},
 	{"internal/backup", "internal/js/host", "internal/importer/kong", "internal/change", "internal/keyring"},
 	{"internal/hook", "internal/cli/adminclient", "internal/change/history", "internal/moduledata"},
 	{"internal/gateway", "internal/cli"},

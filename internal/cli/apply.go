@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -210,7 +211,7 @@ func (s *session) loadEnv(cmd *cobra.Command, files []string) error {
 func (p *plan) differs() bool { return differs(p.effects) }
 
 func differs(effects *adminclient.Effects) bool {
-	return slices.ContainsFunc(effects.Each, func(e adminclient.Effect) bool { return e.Action != adminclient.Unchanged })
+	return slices.ContainsFunc(effects.Each, func(e adminapi.Effect) bool { return e.Action != adminapi.Unchanged })
 }
 
 // guarded are the operations for what the plan was made on, and for nothing later. What is as it

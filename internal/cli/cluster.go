@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 )
 
@@ -274,7 +275,7 @@ func (s *session) completeMembers(cmd *cobra.Command, args []string, _ string) (
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	defer client.Close()
-	var members []clusterMember
+	var members []adminapi.Member
 	data, err := client.Data(cmd.Context(), adminclient.Get(nil, "cluster", "members"))
 	if err != nil || json.Unmarshal(data, &members) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp

@@ -8,39 +8,23 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
-	"time"
-)
 
-// clusterMember is what a table shows of a node.
-type clusterMember struct {
-	ID          string        `json:"id"`
-	Name        string        `json:"name"`
-	Address     string        `json:"address"`
-	Role        string        `json:"role"`
-	Leader      bool          `json:"leader"`
-	Self        bool          `json:"self"`
-	Reachable   bool          `json:"reachable"`
-	Version     string        `json:"version"`
-	Applied     uint64        `json:"applied"`
-	Lag         uint64        `json:"lag"`
-	LastContact time.Duration `json:"lastContact"`
-	Storage     string        `json:"storage"`
-	Problem     string        `json:"problem"`
-}
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+)
 
 // printMembers prints a list of nodes, as a table with what people look for.
 func (s *session) printMembers(data json.RawMessage) error {
 	if s.flags.output != formatTable {
 		return s.print(nil, data)
 	}
-	var members []clusterMember
+	var members []adminapi.Member
 	if err := json.Unmarshal(data, &members); err != nil {
 		return fmt.Errorf("print response: %w", err)
 	}
 	return writeClusterMembers(s.stdout, members)
 }
 
-func writeClusterMembers(out io.Writer, members []clusterMember) error {
+func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
 	table := tabbed(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, "NAME\tID\tADDRESS\tROLE\tSTATE\tAPPLIED\tLAG\tVERSION\tPROBLEM")
 		for _, m := range members {
@@ -48,15 +32,15 @@ func writeClusterMembers(out io.Writer, members []clusterMember) error {
 			if m.Reachable {
 				applied, lag = strconv.FormatUint(m.Applied, 10), strconv.FormatUint(m.Lag, 10)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", oneLine(m.Name), oneLine(m.ID), oneLine(m.Address), oneLine(m.Role), m.state(), applied, lag, oneLine(m.Version), shorten(oneLine(m.problem())))
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", oneLine(m.Name), oneLine(m.ID), oneLine(m.Address), oneLine(m.Role), memberState(m), applied, lag, oneLine(m.Version), shorten(oneLine(memberProblem(m))))
 		}
 	})
 	_, err := out.Write(trimLines(table))
 	return err
 }
 
-// state is how a node is, in a word or two.
-func (m clusterMember) state() string {
+// memberState describes a node in a word or two.
+func memberState(m adminapi.Member) string {
 	words := []string{"up"}
 	switch {
 	case !m.Reachable:
@@ -70,7 +54,7 @@ func (m clusterMember) state() string {
 	return strings.Join(words, " ")
 }
 
-func (m clusterMember) problem() string {
+func memberProblem(m adminapi.Member) string {
 	if m.Problem == "" && m.Storage != "" && m.Storage != "ok" {
 		return m.Storage
 	}
@@ -84,9 +68,9 @@ func (s *session) printStatus(data json.RawMessage) error {
 		return s.print(nil, data)
 	}
 	var status struct {
-		Members    []clusterMember `json:"members"`
-		Candidates []string        `json:"candidates"`
-		Next       []string        `json:"next"`
+		Members    []adminapi.Member `json:"members"`
+		Candidates []string          `json:"candidates"`
+		Next       []string          `json:"next"`
 	}
 	members, err := membersOf(data)
 	if err == nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -201,7 +202,7 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 		return err
 	}
 	results := make([]json.RawMessage, len(p.ops))
-	p.effects = &adminclient.Effects{Each: make([]adminclient.Effect, len(p.ops))}
+	p.effects = &adminclient.Effects{Each: make([]adminapi.Effect, len(p.ops))}
 	for i, part := range p.parts {
 		p.status.set("planning batch %d of %d", i+1, len(p.parts))
 		part = slices.Concat(divided.grounds[i], part)
@@ -273,7 +274,7 @@ func (p *plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 		for _, n := range part {
 			effect := p.effects.Each[n]
 			kind, ok := resource.ByName(effect.Kind)
-			if !ok || effect.Action == adminclient.Unchanged {
+			if !ok || effect.Action == adminapi.Unchanged {
 				continue
 			}
 			if kind.Routed || kind.Name == "secret" { // policies need their secrets
@@ -281,7 +282,7 @@ func (p *plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 			}
 			if kind.Routed {
 				parts[i] = true
-				additive = additive && effect.Action == adminclient.Created && kind.Name != "domain"
+				additive = additive && effect.Action == adminapi.Created && kind.Name != "domain"
 			}
 		}
 	}

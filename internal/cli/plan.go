@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // signs are how a plan shows what becomes of a resource. What does not change is only counted.
-var signs = map[string]string{adminclient.Created: "+", adminclient.Changed: "~", adminclient.Deleted: "-"}
+var signs = map[string]string{adminapi.Created: "+", adminapi.Changed: "~", adminapi.Deleted: "-"}
 
 // showPlan prints a plan for people, or as -o asks for.
 func (s *session) showPlan(cmd *cobra.Command, p *plan) error {
@@ -32,7 +32,7 @@ func (s *session) showPlan(cmd *cobra.Command, p *plan) error {
 		return err
 	}
 	_, err := fmt.Fprintf(s.stdout, "%d to create, %d to change, %d to delete; %s as listed\n",
-		count[adminclient.Created], count[adminclient.Changed], count[adminclient.Deleted], resources(count[adminclient.Unchanged]))
+		count[adminapi.Created], count[adminapi.Changed], count[adminapi.Deleted], resources(count[adminapi.Unchanged]))
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient/original"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -210,7 +211,7 @@ func (im *importer) show(cmd *cobra.Command, plans []*plan) error {
 		return nil
 	}
 	_, err := fmt.Fprintf(im.session.notes(cmd), "documents: %d to create, %d to change; %s as read\n",
-		count[adminclient.Created], count[adminclient.Changed], resources(count[adminclient.Unchanged]))
+		count[adminapi.Created], count[adminapi.Changed], resources(count[adminapi.Unchanged]))
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -39,37 +40,12 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 	return resource.PlainJSON(op)
 }
 
-// What becomes of a resource.
-const (
-	Created   = "created"
-	Changed   = "changed"
-	Unchanged = "unchanged"
-	Deleted   = "deleted"
-)
-
-// Effect is what becomes of the resource of one operation.
-type Effect struct {
-	// Kind and Key name the resource.
-	Kind string            `json:"kind"`
-	Key  map[string]string `json:"key"`
-	// Action is one of [Created], [Changed], [Unchanged] and [Deleted].
-	Action string `json:"action"`
-	// Version is that of the resource, 0 if there is none.
-	Version uint64 `json:"version"`
-	// Fields are those that would change; in plans only.
-	Fields []resource.Difference `json:"fields"`
-	// Uncompared are the secret fields that the plan of a read token assumes to be unchanged.
-	Uncompared []string `json:"uncompared"`
-	// Uncompiled is set for a module that the plan of a read token has not compiled.
-	Uncompiled bool `json:"uncompiled"`
-}
-
 // Effects is what becomes of several operations.
 type Effects struct {
 	// Index is that of the change, or of the state that a plan was made on.
 	Index uint64
 	// Each has the effects, in the order of the operations.
-	Each []Effect
+	Each []adminapi.Effect
 	// JSON is the answer for programs.
 	JSON json.RawMessage
 	// Warnings are things to look at, although the operations are accepted.
@@ -103,11 +79,7 @@ func (c *Client) effects(ctx context.Context, call Call) (*Effects, *Answer, err
 	if err != nil {
 		return nil, nil, err
 	}
-	var data struct {
-		Index    uint64   `json:"index"`
-		Results  []Effect `json:"results"`
-		ReadOnly bool     `json:"readOnly"`
-	}
+	var data adminapi.Applied
 	if json.Unmarshal(body.Data, &data) != nil {
 		return nil, nil, unexpected(answer)
 	}

@@ -1,0 +1,77 @@
+// Package adminapi has the response bodies that the admin API writes and its clients read.
+package adminapi
+
+import (
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// The actions of an [Effect].
+const (
+	Created   = "created"
+	Changed   = "changed"
+	Unchanged = "unchanged"
+	Deleted   = "deleted"
+)
+
+// Effect is what an operation has done to its resource, or would do.
+type Effect struct {
+	Kind   string            `json:"kind"`
+	Key    map[string]string `json:"key"`
+	Action string            `json:"action"`
+	// Version is the current one of the resource, 0 if it does not exist.
+	Version uint64 `json:"version"`
+	// Fields are those that would change; in dry runs only.
+	Fields []resource.Difference `json:"fields,omitempty"`
+	// Uncompared are the secret fields that the dry run of a read token assumes to be unchanged.
+	Uncompared []string `json:"uncompared,omitempty"`
+	// Uncompiled is set for a module that the dry run of a read token has not compiled.
+	Uncompiled bool `json:"uncompiled,omitempty"`
+}
+
+// Applied is the result of a batch of operations.
+type Applied struct {
+	// Index is that of the change in the history; for dry runs, that of the last change before.
+	Index   uint64   `json:"index"`
+	Results []Effect `json:"results"`
+	// ReadOnly is set if the caller could not apply the plan.
+	ReadOnly bool `json:"readOnly,omitempty"`
+}
+
+// Member is a node of the cluster.
+type Member struct {
+	// ID is created with the node's data directory, and never reused.
+	ID string `json:"id"`
+	// Name is the display name of the node.
+	Name string `json:"name"`
+	// Address is where the other nodes reach it, empty for a node on its own.
+	Address string `json:"address"`
+	// Role is one of voter, nonvoter and edge.
+	Role string `json:"role"`
+	// Leader is true for the node that leads.
+	Leader bool `json:"leader"`
+	// Self is true for the node that responds.
+	Self bool `json:"self"`
+	// Reachable is whether the responding node reaches it.
+	Reachable bool `json:"reachable"`
+	// ClusterID is set if the node has since joined another cluster.
+	ClusterID string `json:"clusterId,omitempty"`
+	// Version is that of DGate on the node.
+	Version string `json:"version"`
+	// Applied is the last entry that the node has applied.
+	Applied uint64 `json:"applied"`
+	// Lag is how many entries that is behind the leader.
+	Lag uint64 `json:"lag"`
+	// Hash is equal on all nodes that have applied the same entries.
+	Hash string `json:"hash"`
+	// LastContact is how long ago the leader has heard of the node, in nanoseconds.
+	LastContact time.Duration `json:"lastContact,omitempty"`
+	// Storage is "ok", or what the node cannot read or write.
+	Storage string `json:"storage"`
+	// Apart says why a running node does not count: it and the responding node reject each other, or no
+	// node reaches its address.
+	Apart string `json:"apart,omitempty"`
+	// Problem says what is wrong, such as why the node has no vote yet.
+	Problem string `json:"problem,omitempty"`
+}
