@@ -3,8 +3,6 @@ package raftstorage
 import (
 	"errors"
 	"fmt"
-	"io"
-	"log"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
@@ -13,10 +11,11 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// logger gives raft's messages to zap: warnings and errors, the rest is dropped; what is routine only while
-// Caddy is being debugged. A message about the same server, or about none, comes at most every 10 s, and says
-// then how often it was left out.
+// logger passes raft's warnings and errors to zap, the routine ones at level DEBUG. A message about the same server,
+// or about none, appears at most every 10 s, with the number of omitted repetitions.
 type logger struct {
+	hclog.Logger // the null logger, for the lower levels and the methods that raft does not call
+
 	to    func() *zap.Logger
 	name  string
 	args  []any
@@ -24,7 +23,7 @@ type logger struct {
 }
 
 func newLogger(to func() *zap.Logger) hclog.Logger {
-	return &logger{to: to, name: "raft", quiet: &silence{}}
+	return &logger{Logger: hclog.NewNullLogger(), to: to, name: "raft", quiet: &silence{}}
 }
 
 // routine messages are warnings or errors to raft, but belong to every start, election and node that is down.
@@ -134,50 +133,15 @@ func fields(args []any) []zap.Field {
 	return all
 }
 
-func (l *logger) Trace(msg string, args ...any) { l.Log(hclog.Trace, msg, args...) }
-func (l *logger) Debug(msg string, args ...any) { l.Log(hclog.Debug, msg, args...) }
-func (l *logger) Info(msg string, args ...any)  { l.Log(hclog.Info, msg, args...) }
 func (l *logger) Warn(msg string, args ...any)  { l.Log(hclog.Warn, msg, args...) }
 func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
-func (l *logger) IsTrace() bool         { return false }
-func (l *logger) IsDebug() bool         { return false }
-func (l *logger) IsInfo() bool          { return false }
-func (l *logger) IsWarn() bool          { return true }
-func (l *logger) IsError() bool         { return true }
-func (l *logger) GetLevel() hclog.Level { return hclog.Warn }
-
-// SetLevel implements hclog.Logger; levels are up to zap.
-func (l *logger) SetLevel(hclog.Level) {}
-
-func (l *logger) Name() string       { return l.name }
-func (l *logger) ImpliedArgs() []any { return l.args }
-
 // With implements hclog.Logger.
 func (l *logger) With(args ...any) hclog.Logger {
-	return &logger{l.to, l.name, append(slices.Clip(l.args), args...), l.quiet}
+	return &logger{l.Logger, l.to, l.name, append(slices.Clip(l.args), args...), l.quiet}
 }
 
 // Named implements hclog.Logger.
 func (l *logger) Named(name string) hclog.Logger {
-	return &logger{l.to, l.name + "." + name, l.args, l.quiet}
-}
-
-// ResetNamed implements hclog.Logger.
-func (l *logger) ResetNamed(name string) hclog.Logger { return &logger{l.to, name, l.args, l.quiet} }
-
-// StandardLogger implements hclog.Logger.
-func (l *logger) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger {
-	return log.New(l.StandardWriter(nil), "", 0)
-}
-
-// StandardWriter implements hclog.Logger.
-func (l *logger) StandardWriter(*hclog.StandardLoggerOptions) io.Writer { return (*lines)(l) }
-
-// lines logs what is written to it.
-type lines logger
-
-func (w *lines) Write(b []byte) (int, error) {
-	(*logger)(w).Warn(string(b))
-	return len(b), nil
+	return &logger{l.Logger, l.to, l.name + "." + name, l.args, l.quiet}
 }
