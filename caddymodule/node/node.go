@@ -119,15 +119,12 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Data = moduledata.New(n.Opened, n.Keys)
 	n.Fetch.Services = n.service
 	cache := storage.New()
-	deps := host.Deps{Fetch: n.Fetch, Documents: n.Data, Secrets: n.Data, Cache: cache, Limiter: n.Limiter}
-	n.Gateway = gateway.New(js.Options{
-		Modules: append(host.Modules(deps), test.Refused()), Globals: host.Globals(deps), Env: n.env, Failed: n.metrics.failed,
-	}, gateway.Options{Logger: zap.NewNop()})
+	n.Gateway = n.newGateway(host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter}, js.Options{Failed: n.metrics.failed})
 	n.Gateway.Secrets = n.Data
 	n.Gateway.Tail = tail.New(others{n.Store, tailSubject})
 	n.Gateway.Traffic = traffic.NewRecorder()
 	n.Stats = &traffic.Reporter{Recorder: n.Gateway.Traffic, Cluster: others{n.Store, statsSubject}, Node: &alerts{node: n, scans: map[string]quotaScan{}}}
-	n.Gateway.Dry = func() *gateway.Gateway { return n.dryGateway(cache) }
+	n.Gateway.Dry = func() *gateway.Gateway { return n.newGateway(n.replayDeps(cache), js.Options{Replays: true}) }
 	n.Storage = newStorage(n)
 	n.Backups = backup.New(backupSource{n.Store}, n.logger)
 	n.Certs = certs.New(certs.Node{Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Config: func() *certs.Config {
@@ -138,6 +135,13 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	}})
 	n.Gateway.Watch(n.Certs)
 	return n
+}
+
+// newGateway returns a gateway, live or for replays, whose scripts have the node's secrets and variables.
+func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
+	deps.Secrets = n.Data
+	o.Modules, o.Globals, o.Env = append(host.Modules(deps), test.Refused()), host.Globals(deps), n.env
+	return gateway.New(o, gateway.Options{Logger: zap.NewNop()})
 }
 
 // Writer is what changes resources.

@@ -6,12 +6,8 @@ import (
 	"net/http"
 	"net/url"
 
-	"go.uber.org/zap"
-
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
@@ -19,21 +15,20 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// dryGateway makes a gateway whose scripts read what the node has, and change nothing of it.
-func (n *Node) dryGateway(cache *storage.Cache) *gateway.Gateway {
+// replayDeps lets the scripts of a rehearsal read the node's data, but change nothing and send no request.
+func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	data := moduledata.New(func(context.Context) (*change.Writer, error) {
 		return &change.Writer{Store: dryStore{n.Store}, Sealer: n.Keys}, nil
 	}, n.Keys)
 	client := fetch.New(fetch.Options{})
-	client.Instead = nobody{}
+	client.Instead = noRequests{}
 	client.Services = func(_ context.Context, _, name string) (*url.URL, http.RoundTripper, error) {
-		return &url.URL{Scheme: "http", Host: name}, nobody{}, nil
+		return &url.URL{Scheme: "http", Host: name}, noRequests{}, nil
 	}
-	deps := host.Deps{Fetch: client, Documents: data, Secrets: n.Data, Cache: cache.Replayed()}
-	return gateway.New(js.Options{Modules: host.Modules(deps), Globals: host.Globals(deps), Env: n.env, Replays: true}, gateway.Options{Logger: zap.NewNop()})
+	return host.Deps{Fetch: client, Documents: data, Cache: cache.Replayed()}
 }
 
-// dryStore answers as if changes were made. It gets only those outside of a replay, which keeps its own.
+// dryStore simulates changes. It gets only those outside of a replay, which keeps its own.
 type dryStore struct{ change.Store }
 
 // Propose implements [change.Store].
@@ -41,11 +36,11 @@ func (s dryStore) Propose(_ context.Context, ops ...state.Op) (state.Outcome, er
 	return s.DB().Simulate(ops), nil
 }
 
-// nobody answers what scripts ask for in a rehearsal.
-type nobody struct{}
+// noRequests fails the requests of scripts in a rehearsal.
+type noRequests struct{}
 
 // RoundTrip implements [http.RoundTripper].
-func (nobody) RoundTrip(r *http.Request) (*http.Response, error) {
+func (noRequests) RoundTrip(r *http.Request) (*http.Response, error) {
 	if run := rehearsal.Of(r.Context()); run != nil {
 		run.Undecided("a module sends a request to " + r.URL.Host)
 	}
