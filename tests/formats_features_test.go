@@ -1,11 +1,8 @@
 package tests
 
 import (
-	"encoding/binary"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -110,17 +107,6 @@ func (s *stored) checkCandidate() {
 	s.contains(route.Body, `"key-auth"`)
 	s.get("/canary", 401)
 	s.get("/canary", 200, "X-API-Key", storedKey)
-}
-
-// redateQuotas sets the time at which the rate limit counts were saved to now, or they would expire a
-// month after the fixture was written. The file starts with that time; all others are relative to it.
-func (s *stored) redateQuotas() {
-	const epochOffset = 93 * 24 * time.Hour // the file counts from this long before 1970
-	file := filepath.Join(s.dir(), "dgate", "rate-limits")
-	data, err := os.ReadFile(file)
-	s.must(err)
-	binary.LittleEndian.PutUint64(data, uint64(time.Now().Add(epochOffset).UnixNano()))
-	s.must(os.WriteFile(file, data, 0o600))
 }
 
 // checkQuota checks that exactly the unused part of the quota is left.

@@ -7,8 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -111,7 +113,9 @@ func testFormat(t *testing.T, dir, source string) {
 	s.must(err)
 	var want map[string]any
 	s.must(json.Unmarshal(text, &want))
-	hasPolicies := filepath.Base(dir) != "1" // the first release had only what resources.yaml lists
+	format, err := strconv.Atoi(filepath.Base(dir))
+	s.must(err)
+	hasPolicies, hasUsage := format >= 2, format >= 3 // see the YAML files
 
 	if source == "backup" {
 		s.start()
@@ -126,11 +130,24 @@ func testFormat(t *testing.T, dir, source string) {
 			s.must(os.Remove(filepath.Join(s.dir(), "dgate", "state.db")))
 		}
 		if hasPolicies {
-			s.redateQuotas()
+			s.Setenv(clockVariable, s.written().Format(time.RFC3339Nano))
+		}
+		if hasUsage {
+			s.checkStatistics(t)
+			s.listResources()
 		}
 		s.start()
+		if hasUsage {
+			s.checkListed()
+			s.awaitLastShare()
+			s.checkUsage()
+			s.checkDailyQuota()
+		}
 	}
 	differ(t, source, want, s.answers())
+	if hasUsage {
+		s.checkFeatures()
+	}
 	if hasPolicies {
 		s.checkPolicies()
 		s.checkKeys()
@@ -184,19 +201,28 @@ func writeFormats(t *testing.T, dir string) {
 	dir, cli := absolute(t, dir), absolute(t, "../bin/previous/dgate-cli")
 	s := newStored(t)
 	s.Program = absolute(t, "../bin/previous/caddy")
+	s.listResources()
 	s.start()
+	s.must(harness.Await(func() error { return s.Command(t.Context(), cli, "route", "get", "listed").Run() }))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "resources.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "policies.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "features.yaml"))
+	s.run(cli, "route", "set", "listed", "tags=edited")
 	s.run(cli, "secret", "create", "greeting", "data=rotated", "tags=s")
 	s.run(cli, "cluster", "snapshot")
 	s.run(cli, "secret", "create", "later", "data=behind the snapshot")
 	s.run(cli, "key", "delete", "revoked")
-	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "100%")
+	s.run(cli, "key", "delete", "listed")
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s", "--min-requests", "1000")
+	s.awaitLastShare()
+	s.checkFeatures()
 	s.checkPolicies()
 	s.checkKeys()
 	for range storedQuotaUsed {
 		s.get("/quota", 200, "X-API-Key", storedKey)
 	}
+	s.use()
+	s.checkUsage()
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
 	text, err := json.MarshalIndent(s.answers(), "", "\t")
 	s.must(err)
