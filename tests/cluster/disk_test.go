@@ -70,7 +70,7 @@ func number(s string) uint64 {
 	return n
 }
 
-// Test 10: the disk of the leader, then that of a follower, is full. The process lives on, another node
+// TestDiskFull: the disk of the leader, then that of a follower, is full. The process lives on, another node
 // leads, and when there is room again the node is as the others, without a restart.
 func TestDiskFull(t *testing.T) {
 	count := rounds(t, 1, 10)

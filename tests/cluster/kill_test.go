@@ -31,7 +31,7 @@ func TestKillSingle(t *testing.T) {
 	w.check(c.nodes)
 }
 
-// Test 1: the leader is killed again and again while clients write to all nodes. Nothing that was
+// TestKillLeader: the leader is killed again and again while clients write to all nodes. Nothing that was
 // answered is lost, what clients saw is linearizable, and writes go on within 4 s.
 func TestKillLeader(t *testing.T) {
 	count := rounds(t, 2, 200)
@@ -53,7 +53,7 @@ func TestKillLeader(t *testing.T) {
 	c.settle(w)
 }
 
-// Test 2: all nodes are killed at once, at any moment, while they take snapshots, too. All come back
+// TestKillAll: all nodes are killed at once, at any moment, while they take snapshots, too. All come back
 // with all that was answered, and are the same.
 func TestKillAll(t *testing.T) {
 	count := rounds(t, 1, 50)
@@ -81,7 +81,7 @@ func TestKillAll(t *testing.T) {
 	c.settle(w)
 }
 
-// Test 3: the leader is stopped for a while, as a hypervisor does, and goes on as if nothing had
+// TestPauseLeader: the leader is stopped for a while, as a hypervisor does, and goes on as if nothing had
 // happened. It learns within a second that it leads no more, and has served no stale read as new.
 func TestPauseLeader(t *testing.T) {
 	count := rounds(t, 1, 100)
@@ -119,7 +119,7 @@ func TestPauseLeader(t *testing.T) {
 	c.settle(w)
 }
 
-// Test 21: the leader is asked to end while a hundred clients write. It hands over before it goes.
+// TestStopLeader: the leader is asked to end while a hundred clients write. It hands over before it goes.
 func TestStopLeader(t *testing.T) {
 	count := rounds(t, 1, 50)
 	c := startCluster(t, 3)
@@ -141,7 +141,7 @@ func TestStopLeader(t *testing.T) {
 	c.settle(w)
 }
 
-// Test 9: the only node of three that is left starts alone, and serves what it has: routes, modules,
+// TestNoQuorum: the only node of three that is left starts alone, and serves what it has: routes, modules,
 // documents and certificates. Writes and fresh reads say that there is no leader.
 func TestNoQuorum(t *testing.T) {
 	rounds(t, 1, 1)
@@ -234,7 +234,7 @@ func (c *cluster) settle(w *workload) {
 }
 
 // bounded logs times, and in the long form fails the test if their 99th percentile is above a bound. The
-// short form runs beside other tests and with the race detector, where times say nothing.
+// short form runs beside other tests, which distort its times.
 func (c *cluster) bounded(what string, times spans, bound time.Duration) {
 	c.t.Helper()
 	c.t.Logf("%s: %s", what, times)

@@ -86,7 +86,7 @@ type torture struct {
 // fenced is a write that was accepted: at an index, with a token.
 type fenced struct{ index, token uint64 }
 
-// Test 22: fifty clients take turns with three locks on three nodes that are killed and stopped, the
+// TestLocks: fifty clients take turns with three locks on three nodes that are killed and stopped, the
 // leader among them. What is written under a lock is written by one holder after the other: no token
 // is accepted after a newer one. Who waits gets the lock when the holder is dead for 20 s, and soon
 // when it is back.

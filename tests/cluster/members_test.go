@@ -82,7 +82,7 @@ func (c *cluster) joinTo(some []*node, change func(*node)) *node {
 	return n
 }
 
-// Test 14: every node of three is replaced while clients write, with five in between.
+// TestReplaceEveryNode: every node of three is replaced while clients write, with five in between.
 func TestReplaceEveryNode(t *testing.T) {
 	count := rounds(t, 1, 10)
 	c := startCluster(t, 3)
@@ -122,7 +122,7 @@ func TestReplaceEveryNode(t *testing.T) {
 	c.settle(w)
 }
 
-// Test 15: what cannot join says why, and the cluster does not notice.
+// TestCannotJoin: what cannot join says why, and the cluster does not notice.
 func TestCannotJoin(t *testing.T) {
 	rounds(t, 1, 1)
 	c := startCluster(t, 1)
@@ -173,7 +173,7 @@ func TestCannotJoin(t *testing.T) {
 	}
 }
 
-// Test 15, too: a node that can call the others, but that nobody can call, stays without a vote, and
+// TestUnreachableMember: a node that can call the others, but that nobody can call, stays without a vote, and
 // the cluster works on; it can be removed.
 func TestUnreachableMember(t *testing.T) {
 	rounds(t, 1, 1)
@@ -221,9 +221,9 @@ func TestUnreachableMember(t *testing.T) {
 	c.remove(n)
 }
 
-// Test 15, too: of two nodes with the same data directory at most one stays a member.
+// TestClone: of two nodes with the same data directory at most one stays a member.
 func TestClone(t *testing.T) {
-	onlyLong(t) // members announce themselves every 30 s
+	rounds(t, 1, 1)
 	c := startCluster(t, 3)
 	c.collect(collection)
 	original := c.followers(c.leader())[0]
@@ -268,7 +268,7 @@ func TestClone(t *testing.T) {
 	}
 }
 
-// Test 16: as many nodes without data as there may be start at once, with expect 3. They are one
+// TestExpect: as many nodes without data as there may be start at once, with expect 3. They are one
 // cluster, or, if they are fewer, none.
 func TestExpect(t *testing.T) {
 	count := rounds(t, 1, 200)
@@ -320,7 +320,7 @@ func (c *cluster) oneCluster() {
 	}
 }
 
-// Test 17: all nodes get new addresses at once. They find each other again within 10 s.
+// TestNewAddresses: all nodes get new addresses at once. They find each other again within 10 s.
 func TestNewAddresses(t *testing.T) {
 	count := rounds(t, 1, 20)
 	c := startCluster(t, 3)
@@ -344,7 +344,7 @@ func TestNewAddresses(t *testing.T) {
 	c.settle(w)
 }
 
-// Test 18: a node that has been alone, with data of its own, becomes one of three by two lines of
+// TestGrowAndShrink: a node that has been alone, with data of its own, becomes one of three by two lines of
 // configuration and a reload, and is alone again by two commands.
 func TestGrowAndShrink(t *testing.T) {
 	rounds(t, 1, 1)

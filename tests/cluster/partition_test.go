@@ -31,7 +31,7 @@ func (c *cluster) others(some ...*node) []*node {
 	return rest
 }
 
-// Test 4: the leader and one more of five are cut off. They refuse writes, soon and clearly, and answer
+// TestPartitionLeader: the leader and one more of five are cut off. They refuse writes, soon and clearly, and answer
 // other reads; the other three go on, and afterwards all are the same.
 func TestPartitionLeader(t *testing.T) {
 	count := rounds(t, 1, 60)
@@ -125,7 +125,7 @@ func (c *cluster) fewElections(what string, f func()) {
 	}
 }
 
-// Test 5: what a follower sends is lost, but not what it gets; the link to the leader comes and goes.
+// TestOneWayAndFlapping: what a follower sends is lost, but not what it gets; the link to the leader comes and goes.
 // Neither makes the others elect again and again, and writes go on.
 func TestOneWayAndFlapping(t *testing.T) {
 	count := rounds(t, 1, 60)
@@ -161,7 +161,7 @@ func TestOneWayAndFlapping(t *testing.T) {
 	c.settle(w)
 }
 
-// Test 6: the leader and a follower do not see each other, but both see the third. There is one leader
+// TestBridgePartition: the leader and a follower do not see each other, but both see the third. There is one leader
 // within 10 s, and then no other.
 func TestBridgePartition(t *testing.T) {
 	count := rounds(t, 1, 20)
@@ -194,7 +194,7 @@ func TestBridgePartition(t *testing.T) {
 	c.settle(w)
 }
 
-// Test 7: one follower has a slow link, and gets big documents. The others do not wait for it, and it
+// TestSlowFollower: one follower has a slow link, and gets big documents. The others do not wait for it, and it
 // catches up.
 func TestSlowFollower(t *testing.T) {
 	rounds(t, 1, 1)

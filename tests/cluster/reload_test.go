@@ -40,7 +40,7 @@ var refusedConfigs = [][2]string{
 	{"http://:{$SITE_PORT} {", "http://:1 {\n\tbind 203.0.113.1"}, // cannot listen
 }
 
-// Test 19: all nodes reload every 200 ms, now and then a configuration that is refused, while clients
+// TestReloads: all nodes reload every 200 ms, now and then a configuration that is refused, while clients
 // write. Nobody elects, nothing is lost, nothing is left behind, and the port is never closed.
 func TestReloads(t *testing.T) {
 	count := rounds(t, 6, 600)

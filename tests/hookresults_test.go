@@ -71,9 +71,8 @@ func rejected(document string) string {
 	return `try { await addDocument(` + document + `); s.send("added") } catch (e) { s.json([e instanceof Error, e.message]) }`
 }
 
-// Snippets of requestHandler: the first table of appendix B of the reference of the original DGate,
-// with the wanted results.
-func TestAppendixBHandler(t *testing.T) {
+// TestHandlerResults checks the responses of small requestHandler hooks.
+func TestHandlerResults(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
@@ -143,8 +142,8 @@ func TestAppendixBHandler(t *testing.T) {
 	}
 }
 
-// Hooks around an upstream that echoes: the second table of appendix B.
-func TestAppendixBService(t *testing.T) {
+// TestServiceHookResults checks hooks around an upstream that echoes requests.
+func TestServiceHookResults(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	other := harness.NewUpstream(t, "other", harness.HTTP)
 	dead := harness.NewUpstream(t, "dead", harness.Dead)
