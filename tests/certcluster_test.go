@@ -1,11 +1,15 @@
 package tests
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -35,7 +39,10 @@ https://internal.test:{$HTTPS_PORT} {
 }
 `
 
-// formCluster starts three new Caddys at the same time, which form a cluster.
+// clusters maps each node that formCluster has started to all nodes of its cluster.
+var clusters sync.Map
+
+// formCluster starts three new Caddys at the same time, and returns when they have formed a cluster.
 func formCluster(t *testing.T, text string) []*harness.Caddy {
 	t.Helper()
 	nodes := make([]*harness.Caddy, 3)
@@ -57,7 +64,59 @@ func formCluster(t *testing.T, text string) []*harness.Caddy {
 	if t.Failed() {
 		t.FailNow()
 	}
+	for _, c := range nodes {
+		clusters.Store(c, nodes)
+		if err := harness.Await(func() error {
+			got, err := harness.Get(c.Admin + "/dgate/readyz")
+			if err == nil && got.Status != http.StatusOK {
+				err = fmt.Errorf("not ready: %s", got)
+			}
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	return nodes
+}
+
+// putServed stores a resource. If c is in a cluster, it returns when every running node serves the change.
+func putServed(c *harness.Caddy, path, body string) error {
+	if err := harness.Put(c.Admin+"/dgate/api/v1/"+path, body); err != nil {
+		return err
+	}
+	nodes, ok := clusters.Load(c)
+	if !ok {
+		return nil
+	}
+	want, err := servedIndex(c) // c responds to a change when it serves it
+	if err != nil {
+		return err
+	}
+	return harness.Await(func() error {
+		for _, node := range nodes.([]*harness.Caddy) {
+			if !node.Running() {
+				continue
+			}
+			if got, err := servedIndex(node); err != nil || got < want {
+				return errors.Join(err, fmt.Errorf("%s serves index %d, want %d", node.Site, got, want))
+			}
+		}
+		return nil
+	})
+}
+
+// servedIndex returns the index of the last change in a node's routing table.
+func servedIndex(c *harness.Caddy) (uint64, error) {
+	got, err := harness.Get(c.Admin + "/dgate/cluster/status")
+	if err != nil {
+		return 0, err
+	}
+	if got.Status != http.StatusOK {
+		return 0, errors.New(got.String())
+	}
+	var status struct{ Data adminext.Status }
+	err = json.Unmarshal([]byte(got.Body), &status)
+	return status.Data.Table.Index, err
 }
 
 // TestClusterHasOneAuthority starts three nodes at once, each of which would make a certificate

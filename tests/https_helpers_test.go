@@ -83,7 +83,7 @@ func encode(v any) []byte {
 
 func (h *https) put(path, body string) {
 	h.t.Helper()
-	if err := harness.Put(h.Admin+"/dgate/api/v1/"+path, body); err != nil {
+	if err := putServed(h.Caddy, path, body); err != nil {
 		h.t.Fatal(err)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
@@ -214,25 +213,8 @@ func TestHTTPSWithoutQuorum(t *testing.T) {
 			expect 3
 		}
 `, 1)
-	var nodes []*https
-	var members []string
-	for range 3 {
-		c := harness.New(t, options+httpsSite)
-		nodes, members = append(nodes, &https{c, t}), append(members, c.Raft)
-	}
-	var starting sync.WaitGroup
-	for _, h := range nodes {
-		h.Setenv("MEMBERS", strings.Join(members, " "))
-		starting.Go(func() {
-			if err := h.Start(); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	if starting.Wait(); t.Failed() {
-		t.FailNow()
-	}
-	h := nodes[0]
+	nodes := formCluster(t, options+httpsSite)
+	h := &https{nodes[0], t}
 	h.put("namespace/default", `{}`)
 	h.domain("a", map[string]any{"patterns": []string{"old.test", "new.test"}})
 	h.certificate("old.test", "issued")

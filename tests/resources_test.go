@@ -54,7 +54,7 @@ func (g *gateway) tryPut(kind, name string, f fields) error {
 	if err != nil {
 		return err
 	}
-	return harness.Put(g.Admin+"/dgate/api/v1/"+kind+"/default/"+name, string(data))
+	return putServed(g.Caddy, kind+"/default/"+name, string(data))
 }
 
 func (g *gateway) service(name string, f fields, urls ...string) {

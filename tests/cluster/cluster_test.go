@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -116,7 +117,7 @@ func (c *cluster) start() {
 // complete waits until all nodes are ready and so many vote.
 func (c *cluster) complete(voters int) {
 	c.t.Helper()
-	c.must(await(40*time.Second, func() error {
+	c.must(await(harness.Patience, func() error {
 		if err := each(c.nodes, (*node).ready); err != nil {
 			return err
 		}
@@ -188,7 +189,7 @@ func (c *cluster) leader() *node {
 func (c *cluster) leaderOf(nodes []*node) *node {
 	c.t.Helper()
 	var n *node
-	c.must(await(30*time.Second, func() (err error) {
+	c.must(await(harness.Patience, func() (err error) {
 		n, err = leads(nodes)
 		return err
 	}))
@@ -200,10 +201,29 @@ func (c *cluster) followers(leader *node) []*node {
 	return slices.DeleteFunc(c.running(), func(n *node) bool { return n == leader })
 }
 
-// converged waits until all running nodes have the same hash at the same index.
+// converged waits until all running nodes have the same hash at the same index, and serve that index.
 func (c *cluster) converged() changes {
 	c.t.Helper()
-	return c.agree(30*time.Second, c.running())
+	last := c.agree(harness.Patience, c.running())
+	c.served(last.index)
+	return last
+}
+
+// served waits until all running nodes route requests by the change with that index. A node compiles a change after it
+// has applied it.
+func (c *cluster) served(index string) {
+	c.t.Helper()
+	want, err := strconv.ParseUint(index, 10, 64)
+	c.must(err)
+	c.must(each(c.running(), func(n *node) error {
+		return await(harness.Patience, func() error {
+			s, err := n.status()
+			if err == nil && s.Table.Index < want {
+				err = fmt.Errorf("%s serves index %d, want %d", n.name, s.Table.Index, want)
+			}
+			return err
+		})
+	}))
 }
 
 // agree waits until nodes have the same hash at the same index.
@@ -235,14 +255,16 @@ func (c *cluster) agree(d time.Duration, nodes []*node) changes {
 	return last
 }
 
-// put writes a resource or document on any node, at a path below the version of the API.
+// put writes a resource or document on any node, at a path below the version of the API. It returns when all
+// running nodes serve the change.
 func (c *cluster) put(path string, body any) {
 	c.t.Helper()
 	text, err := json.Marshal(body)
 	c.must(err)
 	nodes := c.running()
-	_, err = nodes[rand.IntN(len(nodes))].want(http.MethodPut, "/api/v1/"+path, string(text))
+	a, err := nodes[rand.IntN(len(nodes))].want(http.MethodPut, "/api/v1/"+path, string(text))
 	c.must(err)
+	c.served(a.header.Get("X-DGate-Index"))
 }
 
 // collect makes a collection for documents.

@@ -39,27 +39,19 @@ func startLimited(t testing.TB, window time.Duration) *cluster {
 	t.Helper()
 	c := startCluster(t, 3)
 	c.put("service/default/none", map[string]any{"urls": []string{"http://127.0.0.1:1"}})
-	c.must(await(20*time.Second, func() error { // policies need a level that is agreed on soon
+	c.must(await(harness.Patience, func() error { // policies need a level that is agreed on soon
 		_, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(`{
 			"paths": ["/limited"], "methods": ["GET"], "service": "none",
 			"use": [{"rate-limit": {"limit": %d, "window": %q}}, {"caddy": "respond ok"}]
 		}`, limit, window))
 		return err
 	}))
-	c.must(await(harness.Patience, func() error { // a node compiles the route after it has applied it
-		return each(c.nodes, func(n *node) error {
-			a, err := harness.Do(t.Context(), harness.Request{Method: http.MethodPost, URL: n.Site + "/limited"}) // which is not counted
-			if err == nil && a.Status != http.StatusMethodNotAllowed {
-				err = fmt.Errorf("%s: %s", n.name, a)
-			}
-			return err
-		})
-	}))
+	c.converged()
 	return c
 }
 
-// Test 31: what one node lets through counts on the others, on one that was killed as soon as it is back, and on all
-// when all were stopped.
+// TestRateLimit: what one node lets through counts on the others, on one that was killed as soon as it is back, and on
+// all when all were stopped.
 func TestRateLimit(t *testing.T) {
 	count := rounds(t, 1, 10)
 	c := startLimited(t, time.Hour)
@@ -102,8 +94,8 @@ func TestRateLimit(t *testing.T) {
 	}
 }
 
-// Test 32: clients send to all nodes at once as much as they can. Apart from the first window, no more passes than the
-// limit; without the messages of the nodes it would be three times as much.
+// TestRateLimitFlood: clients send to all nodes at once as much as they can. Apart from the first window, no more
+// passes than the limit; without the messages of the nodes it would be three times as much.
 func TestRateLimitFlood(t *testing.T) {
 	count := rounds(t, 3, 30)
 	const window = 2 * time.Second

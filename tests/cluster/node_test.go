@@ -230,6 +230,7 @@ type status struct {
 	Joining, Storage, Diverged, Halted string
 	Removed, Superseded                bool
 	Next                               []string
+	Table                              struct{ Index uint64 }
 }
 
 // member is one of the members in there.
