@@ -3,7 +3,6 @@ package adminext_test
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -83,15 +83,8 @@ func TestRevertUndoesPrintedIndex(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	defaults := map[string]string{"rapid.seed": "1", "rapid.checks": "12", "rapid.nofailfile": "true"}
-	flag.Visit(func(f *flag.Flag) { delete(defaults, f.Name) })
-	for name, value := range defaults {
-		if err := flag.Set(name, value); err != nil {
-			t.Fatal(err)
-		}
-	}
 	app, root := admintest.New(t), t.TempDir()
-	rapid.Check(t, func(rt *rapid.T) {
+	seedtest.Check(t, 12, func(rt *rapid.T) {
 		m := &revertMachine{ctx: t.Context(), root: root, app: restorable{App: app}, file: "file"}
 		defer m.stop(rt)
 		m.newCluster(rt)

@@ -23,6 +23,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -42,7 +43,7 @@ func TestLimitsAgainstModel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // to be repeated
+	random := seedtest.Rand(1, 1)
 	var tables []limitTable
 	store := changetest.New(t)
 	for range 40 {
@@ -56,7 +57,7 @@ func TestLimitsAgainstModel(t *testing.T) {
 				clock.Set(time.Date(2000, 3, 24, 22, 0, 0, 0, time.UTC))
 				c := &limitCluster{
 					t: t, dir: t.TempDir(), tables: tables, nodes: make([]limitNode, 1+seed%2*2),
-					random: rand.New(rand.NewPCG(uint64(seed), 2)), //nolint:gosec // to be repeated
+					random: seedtest.Rand(uint64(seed), 2),
 					model:  limitModel{zone, map[string][]*admission{}, map[string]time.Time{}},
 				}
 				c.run(seed%40 == 2)

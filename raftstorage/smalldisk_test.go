@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -62,20 +63,14 @@ func leaveFree(t *testing.T, dir string, free int64) {
 }
 
 // TestSmallDisk has a cluster of three in which the disk of one is full from time to time, while it is
-// restarted, gets entries, snapshots and backups. Its state never differs. With DGATE_FUZZ in the
-// environment it is another story each time.
+// restarted, gets entries, snapshots and backups. Its state never differs.
 func TestSmallDisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	seed := uint64(1)
-	if os.Getenv("DGATE_FUZZ") != "" {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("seed %d", seed)
 	core, logs := observer.New(zapcore.WarnLevel)
-	d := &smallDisks{rnd: rand.New(rand.NewPCG(seed, 2)), disk: smallDisk(t, 24<<20), logs: logs}
+	d := &smallDisks{rnd: seedtest.Rand(1, 2), disk: smallDisk(t, 24<<20), logs: logs}
 	d.cluster = newCluster(t, 3, joining, func(i int, cfg *Config) {
 		cfg.timing.retry = 5 * time.Millisecond
 		cfg.SnapshotEntries = 200

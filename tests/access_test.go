@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
@@ -71,8 +72,7 @@ func TestTokenStaysInNamespace(t *testing.T) {
 	g.apply(`{"operations":[{"kind":"token","put":{"name":"me","role":"write","namespaces":["mine"],"value":"text-of-my-token"}}]}`)
 	before := g.everythingOf("other")
 
-	seed := rand.Uint64()
-	a := &attempts{random: rand.New(rand.NewPCG(seed, 0)), code: code("mine"), endpoints: slices.DeleteFunc(adminext.Endpoints(), func(e string) bool {
+	a := &attempts{random: seedtest.Rand(1, 0), code: code("mine"), endpoints: slices.DeleteFunc(adminext.Endpoints(), func(e string) bool {
 		return strings.HasSuffix(e, "/tail") // which does not end
 	})}
 	secrets := []string{marked, code(marked)}
@@ -83,11 +83,11 @@ func TestTokenStaysInNamespace(t *testing.T) {
 		got := g.do(req)
 		statuses[got.Status]++
 		if slices.ContainsFunc(secrets, func(s string) bool { return strings.Contains(got.Body, s) }) || got.Status == http.StatusInternalServerError {
-			t.Errorf("seed %d: %s: %d %s", seed, text, got.Status, got.Body)
+			t.Errorf("%s: %d %s", text, got.Status, got.Body)
 		}
 	}
 	if diff := cmp.Diff(before, g.everythingOf("other")); diff != "" {
-		t.Errorf("seed %d changed what is not its own (-want +got):\n%s", seed, diff)
+		t.Errorf("the token changed another namespace (-want +got):\n%s", diff)
 	}
 	if statuses[200]+statuses[201] < 50 || statuses[403] < 50 {
 		t.Errorf("the attempts are of no use: %v", statuses)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
@@ -27,7 +28,7 @@ func TestExplain(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seedtest.Rand(1, 2)
 	seen := map[int]int{}
 	steps := 0
 	for range 3 {

@@ -4,13 +4,13 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -80,7 +80,7 @@ func TestImportKongAgainstModel(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	for seed := range uint64(*kongRuns) {
-		random := rand.New(rand.NewPCG(seed, 1))
+		random := seedtest.Rand(seed, 1)
 		pick := func(from ...string) string { return from[random.IntN(len(from))] }
 		some := func(oneIn int, from ...string) []string {
 			if random.IntN(oneIn) > 0 {

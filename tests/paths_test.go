@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
@@ -134,7 +135,7 @@ func randomTarget(r *rand.Rand, first string) string {
 func TestTargetsArriveAsSent(t *testing.T) {
 	t.Parallel()
 	g := startTargets(t)
-	r := rand.New(rand.NewPCG(1, 2))
+	r := seedtest.Rand(1, 2)
 	for first, prefix := range map[string]string{"plain": "", "module": "", "stripped": "", "site": "", "moved": "/v2"} {
 		c := dial(t, g.Site)
 		for range 300 {

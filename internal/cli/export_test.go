@@ -3,7 +3,6 @@ package cli_test
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -60,7 +60,7 @@ func TestExportAppliesUnchanged(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			objs := generator{rand.New(rand.NewPCG(seed, 0))}.oddResources()
+			objs := generator{seedtest.Rand(seed, 0)}.oddResources()
 			if len(objs) < 80 {
 				t.Fatalf("only %d resources are valid", len(objs))
 			}

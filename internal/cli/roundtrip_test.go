@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // generator makes resources of texts that are hard to write down.
@@ -91,9 +93,7 @@ func (g generator) resources() string {
 
 // TestRoundTrip: whatever is stored, an export of it says the same.
 func TestRoundTrip(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	g := generator{rand.New(rand.NewPCG(seed, 0))}
+	g := generator{seedtest.Rand(1, 0)}
 	files := map[string]string{"some.json": g.resources()}
 	var documents []string
 	for i := range 60 {

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/http1"
 )
 
@@ -56,7 +57,7 @@ func (p pausing) Read(b []byte) (int, error) {
 // The upstream gets the bytes that net/http writes, for all sizes and however the body arrives.
 func TestUploadBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		random := rand.New(rand.NewPCG(1, 2))
+		random := seedtest.Rand(1, 2)
 		for range 200 {
 			body := make([]byte, 1+random.IntN(1<<random.IntN(18)))
 			for i := range body {

@@ -3,7 +3,6 @@ package js
 import (
 	"context"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,8 @@ import (
 
 	"github.com/dop251/goja"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // slowBody is a body that arrives in pieces of 32 KiB, one each millisecond.
@@ -111,7 +112,7 @@ func TestBudgetBoundsBodies(t *testing.T) {
 	}`
 	withBodies(t, lim, code, compute, func(t *testing.T, e *Engine, call func(...int) error) {
 		e.turns = semaphore.NewWeighted(2)
-		random := rand.New(rand.NewPCG(1, 2))
+		random := seedtest.Rand(1, 2)
 		size := func() int { return 2*smallBody + random.IntN(2<<20) }
 		var wg sync.WaitGroup
 		for range 60 {

@@ -2,12 +2,13 @@ package js
 
 import (
 	"math"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 	_ "time/tzdata" // for machines without a zone database
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 func testZone(t *testing.T, name string) *time.Location {
@@ -52,7 +53,7 @@ func TestParseDate(t *testing.T) {
 
 // What Go formats is parsed back, and a local time maps to the first instant that has it.
 func TestDateRoundTrip(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seedtest.Rand(1, 2)
 	for _, name := range []string{"America/New_York", "Europe/Berlin", "Australia/Lord_Howe"} {
 		zone := testZone(t, name)
 		for range 300 {

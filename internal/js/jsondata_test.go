@@ -3,7 +3,6 @@ package js
 import (
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"runtime"
 	"strconv"
 	"strings"
@@ -11,6 +10,8 @@ import (
 	"time"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // readWriteEngine is an engine whose scripts read text with read(), and write to out with write(v).
@@ -98,7 +99,7 @@ func TestDigitsLiveAsLongAsTheirNumber(t *testing.T) {
 // TestNumberConversions compares the fast paths with strconv and goja.
 func TestNumberConversions(t *testing.T) {
 	vm, _, _ := jsonVM(t)
-	r := rand.New(rand.NewPCG(1, 2))
+	r := seedtest.Rand(1, 2)
 	for range 20000 {
 		f := float64(r.Int64N(1<<r.IntN(62)+1)) * math.Pow10(r.IntN(50)-25) * float64(1-2*r.IntN(2))
 		literal := strconv.FormatFloat(f, "fe"[r.IntN(2)], r.IntN(18)-1, 64)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	_ "embed"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"math"
 	"strings"
@@ -14,28 +13,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/clone"
 )
 
 //go:embed testdata/jsonsteps.js
 var jsonSteps string
-
-// seeded runs a property with a fixed seed and number of cases, unless the command line has others.
-func seeded(t *testing.T, checks int, property func(*rapid.T)) {
-	t.Helper()
-	defaults := map[string]string{"rapid.seed": "1", "rapid.checks": fmt.Sprint(checks), "rapid.nofailfile": "true"}
-	flag.Visit(func(f *flag.Flag) { delete(defaults, f.Name) })
-	for name, value := range defaults {
-		v := flag.Lookup(name).Value
-		before := v.String()
-		if err := v.Set(value); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = v.Set(before) })
-	}
-	rapid.Check(t, property)
-}
 
 var (
 	scriptKeys = []string{"a", "b", "c", "0", "1", "2", "10", "-1", "01", "", "é", "length", "__proto__", "toJSON", "constructor", "map"}
@@ -139,7 +123,7 @@ func (s stepper) call(t *rapid.T, name string, args ...any) string {
 func TestLazyJSONIsOrdinary(t *testing.T) {
 	newVM := js.NewJSONTestVM(t, clone.Global())
 	cases, lazyCases := 0, 0
-	seeded(t, 600, func(t *rapid.T) {
+	seedtest.Check(t, 600, func(t *rapid.T) {
 		text := drawJSON(t)
 		t.Logf("%q", text)
 		one, done := newVM()
@@ -186,7 +170,7 @@ func TestJSONPassesUnharmed(t *testing.T) {
 		}
 		return v
 	}
-	seeded(t, 1000, func(t *rapid.T) {
+	seedtest.Check(t, 1000, func(t *rapid.T) {
 		text := strings.ReplaceAll(drawJSON(t), `"\ud83d"`, `"h"`) // which encoding/json takes for the key \xff
 		v, err := vm.ParseLazyFrom(text, rapid.SampledFrom([]int{2, 24, math.MaxInt}).Draw(t, "lazy from"))
 		if err != nil {
@@ -206,7 +190,7 @@ func TestJSONPassesUnharmed(t *testing.T) {
 func TestLazyJSONRejects(t *testing.T) {
 	vm, done := js.NewJSONTestVM(t)()
 	defer done()
-	seeded(t, 1000, func(t *rapid.T) {
+	seedtest.Check(t, 1000, func(t *rapid.T) {
 		text := drawJSON(t)
 		from := rapid.IntRange(0, len(text)).Draw(t, "from")
 		to := min(from+rapid.SampledFrom([]int{0, 1, 2, math.MaxInt32 / 2}).Draw(t, "cut"), len(text))

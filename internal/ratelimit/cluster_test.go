@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // simulation is a cluster in virtual time, one of whose nodes can be away for a while.
@@ -105,7 +107,7 @@ func TestCluster(t *testing.T) {
 				t.Run(fmt.Sprintf("%s/%d nodes/%gx", name, size, load), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						s := tt
-						s.random = rand.New(rand.NewPCG(uint64(size), uint64(load))) //nolint:gosec // to be repeated
+						s.random = seedtest.Rand(uint64(size), uint64(load))
 						all := s.run(t, size, limit, window, end, load)
 						if most := limit*int(end/window+1) + (size-1)*limit; tt.away < 0 && len(all) > most {
 							t.Errorf("%d passed in %s, want at most %d", len(all), end, most)

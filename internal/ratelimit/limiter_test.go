@@ -1,10 +1,11 @@
 package ratelimit
 
 import (
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // TestWindow: whatever the times of requests are, never more than the limit pass in any window, a client that is
@@ -12,7 +13,7 @@ import (
 func TestWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(50) {
-			random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // to be repeated
+			random := seedtest.Rand(seed, 1)
 			limit, window := 1+random.IntN(40), time.Duration(1+random.IntN(5000))*time.Second
 			l, key, rule := New(), NewKey("a"), NewRule(limit, 0, window)
 			var passed []time.Time

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // cluster is what nodes agree on, and what has run there.
@@ -151,7 +152,7 @@ func TestRunsDoNotOverlap(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			const interval = 10 * time.Second
 			c := newCluster(Job{"slow", "@every 10s", start})
-			lengths, edits := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
+			lengths, edits := seedtest.Rand(seed, 1), seedtest.Rand(seed, 2)
 			var running atomic.Int32
 			lastDue, lastEnd := start, start
 			run := func(ctx context.Context, _ Job, due time.Time) error {

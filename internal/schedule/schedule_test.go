@@ -2,10 +2,11 @@ package schedule
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 func TestTimes(t *testing.T) {
@@ -125,7 +126,7 @@ func TestClockChanges(t *testing.T) {
 
 // A daily job runs 365 times a year in every zone, and Last and Next agree at any moment between two runs.
 func TestDailyRunsOnce(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seedtest.Rand(1, 2)
 	for _, zone := range []string{"Europe/Berlin", "America/New_York", "America/Havana", "America/Santiago", "America/Nuuk", "Australia/Lord_Howe", "Antarctica/Troll", "Africa/Casablanca"} {
 		for _, hour := range []int{23, 0, 1, 2, 3} {
 			text := fmt.Sprintf("TZ=%s %d %d * * *", zone, random.IntN(60), hour)

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -56,7 +57,7 @@ func TestDeterminism(t *testing.T) {
 	for round := range rounds {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			t.Parallel()
-			s := &script{t: t, rnd: rand.New(rand.NewPCG(uint64(round), 7))}
+			s := &script{t: t, rnd: seedtest.Rand(uint64(round), 7)}
 			log, commands := s.log(150)
 			appliedAt := map[[16]byte]uint64{}
 			one := run(t, log, func(db *DB, rest []Entry) (int, *DB) {
@@ -86,21 +87,23 @@ func TestDeterminism(t *testing.T) {
 				checkDocuments(t, db)
 				return 1, db
 			})
+			var random *rand.Rand
 			for name, step := range map[string]func(*DB, []Entry) (int, *DB){
-				"batches": func(db *DB, rest []Entry) (int, *DB) { return 1 + rand.IntN(20), db },
+				"batches": func(db *DB, rest []Entry) (int, *DB) { return 1 + random.IntN(20), db },
 				"restarts": func(db *DB, rest []Entry) (int, *DB) {
-					if rand.IntN(8) > 0 {
-						return 1 + rand.IntN(20), db
+					if random.IntN(8) > 0 {
+						return 1 + random.IntN(20), db
 					}
-					return 1 + rand.IntN(20), reopened(t, db)
+					return 1 + random.IntN(20), reopened(t, db)
 				},
 				"snapshots": func(db *DB, rest []Entry) (int, *DB) {
-					if rand.IntN(8) > 0 {
-						return 1 + rand.IntN(20), db
+					if random.IntN(8) > 0 {
+						return 1 + random.IntN(20), db
 					}
-					return 1 + rand.IntN(20), copied(t, db)
+					return 1 + random.IntN(20), copied(t, db)
 				},
 			} {
+				random = seedtest.Rand(uint64(round), uint64(len(name)))
 				if diff := cmp.Diff(one, run(t, log, step)); diff != "" {
 					t.Errorf("%s (-one by one +%s):\n%s", name, name, diff)
 				}

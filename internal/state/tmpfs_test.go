@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
 )
 
@@ -81,7 +82,7 @@ func TestFullDiskSame(t *testing.T) {
 	for seed := range rounds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			p := &pair{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), good: open(t), dir: smallDisk(t, 6<<20)}
+			p := &pair{t: t, rnd: seedtest.Rand(seed, 1), good: open(t), dir: smallDisk(t, 6<<20)}
 			p.reopen()
 			p.feed(p.good.log)
 			for range 120 {

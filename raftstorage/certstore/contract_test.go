@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"github.com/caddyserver/certmagic"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // answers is what a storage says about keys, in words that are the same for all storages.
@@ -181,7 +182,7 @@ func TestContract(t *testing.T) {
 // TestRandomSteps does the same random things to both storages.
 func TestRandomSteps(t *testing.T) {
 	t.Parallel()
-	random := rand.New(rand.NewPCG(1, uint64(time.Now().UnixNano()))) //nolint:gosec // a test
+	random := seedtest.Rand(1, 2)
 	root := t.TempDir()
 	files := &certmagic.FileStorage{Path: root}
 	ours, _ := open(t)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
@@ -123,7 +124,7 @@ func TestSoak(t *testing.T) {
 	c.must(each(c.nodes, (*node).start))
 	c.complete(3)
 	c.collect(collection)
-	s := &soak{cluster: c, features: startFeatures(c), random: rand.New(rand.NewPCG(uint64(count), 1))} //nolint:gosec // seeded
+	s := &soak{cluster: c, features: startFeatures(c), random: seedtest.Rand(uint64(count), 1)}
 	s.load = startPacedWorkload(t, c.nodes, 6, 150*time.Millisecond)
 	members := s.roles()
 	if len(members) != len(c.nodes) {

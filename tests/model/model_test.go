@@ -11,13 +11,15 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
+// caseCount is the default number of cases of each model.
+const caseCount = 120
+
 func TestMain(m *testing.M) {
-	for name, value := range map[string]string{"rapid.seed": "1", "rapid.checks": "120", "rapid.steps": "12", "rapid.nofailfile": "true"} {
-		_ = flag.Set(name, value) // the command line wins
-	}
+	_ = flag.Set("rapid.steps", "12") // the command line wins
 	harness.Main(m)
 }
 
@@ -34,22 +36,26 @@ func TestAccessModel(t *testing.T) {
 		cases++
 		return &testCase{system: pick(t, "system", normal, normal, normal, debug), subdomain: fmt.Sprint("case", cases), sent: map[string]sent{}, seen: seen}
 	}
-	t.Run("guards", rapid.MakeCheck(func(t *rapid.T) {
-		c := newCase(t)
-		c.generator = c.system.generator.focus(t)
-		c.config = c.generator.config(t, cases*1000)
-		c.config.subdomains = []string{c.subdomain}
-		c.store(t, c.config)
-		t.Repeat(map[string]func(*rapid.T){"browse": c.browse, "crowd": c.crowd, "respell": c.respell, "change": c.change})
-	}))
-	t.Run("caches", rapid.MakeCheck(func(t *rapid.T) {
-		c := newCase(t)
-		c.generator = c.system.generator.focusOnCaches(t)
-		c.config = c.generator.cachingConfig(t, cases*1000)
-		c.config.subdomains = []string{c.subdomain}
-		c.store(t, c.config)
-		t.Repeat(map[string]func(*rapid.T){"crowd": c.crowd, "namesakes": c.namesakes, "resume": c.resume, "linger": c.linger, "write": c.write, "change": c.change})
-	}))
+	t.Run("guards", func(t *testing.T) {
+		seedtest.Check(t, caseCount, func(t *rapid.T) {
+			c := newCase(t)
+			c.generator = c.system.generator.focus(t)
+			c.config = c.generator.config(t, cases*1000)
+			c.config.subdomains = []string{c.subdomain}
+			c.store(t, c.config)
+			t.Repeat(map[string]func(*rapid.T){"browse": c.browse, "crowd": c.crowd, "respell": c.respell, "change": c.change})
+		})
+	})
+	t.Run("caches", func(t *testing.T) {
+		seedtest.Check(t, caseCount, func(t *rapid.T) {
+			c := newCase(t)
+			c.generator = c.system.generator.focusOnCaches(t)
+			c.config = c.generator.cachingConfig(t, cases*1000)
+			c.config.subdomains = []string{c.subdomain}
+			c.store(t, c.config)
+			t.Repeat(map[string]func(*rapid.T){"crowd": c.crowd, "namesakes": c.namesakes, "resume": c.resume, "linger": c.linger, "write": c.write, "change": c.change})
+		})
+	})
 	for _, s := range []*system{normal, debug} {
 		s.checkStreamsEnd(t)
 		s.checkLogs(t)
@@ -59,7 +65,7 @@ func TestAccessModel(t *testing.T) {
 	for _, event := range append(stepKinds(), "rejection", "cache hit", "ambiguous path", "502", "opening", "stream", "transparent hit",
 		"206", "304", "412", "416", "revalidation", "background revalidation", "namesakes", "invalidation",
 		"route by host", "route by condition", "rewritten path", "problem details") {
-		if seen[event] == 0 && !t.Failed() {
+		if seen[event] == 0 && seedtest.Default() && !t.Failed() {
 			t.Errorf("no test case had: %s", event)
 		}
 	}

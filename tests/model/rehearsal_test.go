@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
@@ -22,7 +23,7 @@ import (
 // gets the same responses, sends the same upstream requests, and leaves the same documents.
 func TestRehearsalModel(t *testing.T) {
 	s, seen, cases := start(t, "INFO"), map[string]int{}, 0
-	rapid.Check(t, func(t *rapid.T) {
+	seedtest.Check(t, caseCount, func(t *rapid.T) {
 		cases++
 		c := &testCase{system: s, subdomain: fmt.Sprint("case", cases), seen: seen}
 		c.generator = s.generator.focus(t)
@@ -61,7 +62,7 @@ func TestRehearsalModel(t *testing.T) {
 	})
 	t.Log(seen)
 	for _, event := range []string{candidate.Changed, candidate.Inconclusive, candidate.Unchanged, "unchanged with writes"} {
-		if seen[event] == 0 && !t.Failed() {
+		if seen[event] == 0 && seedtest.Default() && !t.Failed() {
 			t.Errorf("no test case had: %s", event)
 		}
 	}

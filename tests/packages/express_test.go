@@ -19,6 +19,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -50,7 +51,7 @@ var guardedPaths = []string{"/admin/", "/admin/users/7", "/account/apiKeys", "/r
 func TestExpress(t *testing.T) {
 	app := startExpress(t)
 	var spellings []string // that Express serves from its guarded part
-	generated := generateSpellings()
+	generated := generateSpellings(seedtest.Rand(1, 2))
 	for _, path := range generated {
 		if reachesGuarded(t, http.MethodGet, app+path) {
 			spellings = append(spellings, path)
@@ -144,8 +145,7 @@ func checkClients(t *testing.T, site string) {
 }
 
 // generateSpellings applies up to three random edits to each guarded path, many times over.
-func generateSpellings() []string {
-	random := rand.New(rand.NewPCG(1, 2))
+func generateSpellings(random *rand.Rand) []string {
 	pick := func(list string) string {
 		options := strings.Fields(list)
 		return options[random.IntN(len(options))]

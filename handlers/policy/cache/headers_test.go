@@ -1,7 +1,6 @@
 package cache
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -14,14 +13,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
-)
 
-func TestMain(m *testing.M) {
-	for name, value := range map[string]string{"rapid.seed": "1", "rapid.checks": "500", "rapid.nofailfile": "true"} {
-		_ = flag.Set(name, value) // the command line wins
-	}
-	m.Run()
-}
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+)
 
 // Whatever earlier steps set and later steps do, misses, hits and revalidations have the headers that they would have
 // without the cache.
@@ -31,7 +25,7 @@ func TestCacheKeepsHeadersOfEarlierSteps(t *testing.T) {
 	edits := rapid.Custom(func(t *rapid.T) edit {
 		return edit{rapid.SampledFrom([]string{"add", "set", "delete", "default", "hint"}).Draw(t, "op"), names.Draw(t, "name")}
 	})
-	rapid.Check(t, func(rt *rapid.T) {
+	seedtest.Check(t, 500, func(rt *rapid.T) {
 		ct := newCacheTest(t, "")
 		later, control := rapid.SliceOfN(edits, 0, 4).Draw(rt, "later"), rapid.SampledFrom([]string{"max-age=600", "no-cache", "no-store"}).Draw(rt, "control")
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {

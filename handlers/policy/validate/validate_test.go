@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -19,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -148,7 +148,7 @@ func serialize(style string, explode, isObject bool, items []string) url.Values 
 
 // Every style decodes to the value that was serialized.
 func TestStylesRoundTrip(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seedtest.Rand(1, 2)
 	for _, part := range []string{"query", "path", "headers", "cookies"} {
 		for _, style := range stylesOf[part] {
 			for i := range 20 {

@@ -2,11 +2,12 @@ package candidate
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // TestTakes: a canary gets its share of the clients, and no others when the share grows.
@@ -128,7 +129,7 @@ func TestVerdict(t *testing.T) {
 // A canary that turns bad after a long healthy run is noticed, and the usual failures of both groups are not.
 func TestWindow(t *testing.T) {
 	rec, began := &Record{Mode: Canary, MaxErrors: 0.01}, time.Now()
-	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // reproducible on purpose
+	random := seedtest.Rand(1, 2)
 	var w Window
 	var c Counts
 	serve := func(s *Served, n int, rate float64) {

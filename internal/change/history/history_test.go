@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
@@ -135,7 +136,7 @@ func TestRevertAll(t *testing.T) {
 	for round := range 5 {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			t.Parallel()
-			w, rnd := newWorld(t), rand.New(rand.NewPCG(uint64(round), 5))
+			w, rnd := newWorld(t), seedtest.Rand(uint64(round), 5)
 			type moment struct {
 				index  uint64
 				before map[string]string

@@ -3,11 +3,11 @@ package kong_test
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -21,7 +21,7 @@ func TestUnknownPluginBlocksItsRoutes(t *testing.T) {
 		"name: rate-limiting, config: {minute: 1}", "name: request-termination", "name: acl, config: {deny: [a]}", "name: unknown, enabled: false",
 	}
 	for seed := range uint64(300) {
-		random := rand.New(rand.NewPCG(seed, 0))
+		random := seedtest.Rand(seed, 0)
 		lines := []string{strings.TrimSpace(version), "consumers: [{username: ada}]", "services: [{name: s0, host: a}, {name: s1, host: b}]", "routes:"}
 		const routeCount = 4
 		for i := range routeCount {

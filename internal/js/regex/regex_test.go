@@ -7,6 +7,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/dlclark/regexp2/v2"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 func pick(r *rand.Rand, from ...string) string { return from[r.IntN(len(from))] }
@@ -26,7 +28,7 @@ func randomPattern(r *rand.Rand, depth int) string {
 
 // A rejection by Linear is final, so it must agree with the backtracking engine.
 func TestLinearAgreesWithBacktracking(t *testing.T) {
-	r, compared := rand.New(rand.NewPCG(1, 2)), 0
+	r, compared := seedtest.Rand(1, 2), 0
 	for range 6000 {
 		w := Written{Source: pick(r, "", "^") + randomPattern(r, 1) + pick(r, "", "$"), Flags: pick(r, "", "i", "s", "m")}
 		linear := Linear(w)
@@ -55,7 +57,7 @@ func TestLinearAgreesWithBacktracking(t *testing.T) {
 
 // Swapping the surrogates in a pattern and its input for other characters must not change the result.
 func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
-	r := rand.New(rand.NewPCG(3, 4))
+	r := seedtest.Rand(3, 4)
 	swap := strings.NewReplacer(`\ud`, `\ub`)
 	for range 500 {
 		pattern := ""

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -46,9 +47,9 @@ func (s *gathered) Call(_ context.Context, address, method string, in, out any) 
 	return s.g.call(s.self.ID, address, method, in, out)
 }
 
-func gather(t *testing.T, seed uint64, n, expect int, loss float64) *gathering {
+func gather(t *testing.T, random *rand.Rand, n, expect int, loss float64) *gathering {
 	g := &gathering{
-		rnd: rand.New(rand.NewPCG(seed, 1)), loss: loss, dir: t.TempDir(),
+		rnd: random, loss: loss, dir: t.TempDir(),
 		servers: map[string]*gathered{}, formed: map[string][]Server{},
 	}
 	for i := range n {
@@ -149,7 +150,7 @@ func TestFormingOneCluster(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
 		n, expect := 2+int(seed%4), 3
-		g := gather(t, seed, n, expect, float64(seed%5)/10)
+		g := gather(t, seedtest.Rand(seed, 1), n, expect, float64(seed%5)/10)
 		g.run(t, expect)
 		switch {
 		case len(g.formed) > 1:

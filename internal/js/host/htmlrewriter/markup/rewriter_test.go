@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/net/html"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/htmlrewriter/markup"
 )
 
@@ -96,7 +97,7 @@ var fragments = strings.Split(`<p>|</p>|<LI a=b>|</ul>|<ul>|<div class='x>y' id 
 	"text|é€😀|&amp;|\r\n|\x00|\xff|<td>|<tr>|<table>|<script/>|<noscript>|</noscript>", "|")
 
 func TestEverySplit(t *testing.T) {
-	rng := rand.New(rand.NewPCG(3, 4))
+	rng := seedtest.Rand(3, 4)
 	for range 300 {
 		doc := ""
 		for range rng.IntN(16) {
@@ -136,7 +137,7 @@ func TestLimits(t *testing.T) {
 
 // TestSelectors compares streaming matches with those of cascadia on the tree.
 func TestSelectors(t *testing.T) {
-	rng := rand.New(rand.NewPCG(5, 6))
+	rng := seedtest.Rand(5, 6)
 	for range 1000 {
 		id := 0
 		var tree func(depth int) string
@@ -190,7 +191,7 @@ func TestAttributes(t *testing.T) {
 		}
 		return all, true
 	}
-	rng, rules := rand.New(rand.NewPCG(7, 8)), []markup.Rule{rule(t, "x", markup.Element)}
+	rng, rules := seedtest.Rand(7, 8), []markup.Rule{rule(t, "x", markup.Element)}
 	for range 20000 {
 		tag := "<x "
 		for range rng.IntN(10) {
