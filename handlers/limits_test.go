@@ -60,7 +60,7 @@ func TestLimitsAgainstModel(t *testing.T) {
 					random: seedtest.Rand(uint64(seed), 2),
 					model:  limitModel{zone, map[string][]*admission{}, map[string]time.Time{}},
 				}
-				c.run(seed%40 == 2)
+				c.run(seed == 2) // a crowd costs as much as ten histories
 			})
 		})
 	}
