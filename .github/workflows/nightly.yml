@@ -10,7 +10,7 @@ permissions:
 jobs:
   full:
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    timeout-minutes: 300
     steps:
       - uses: actions/checkout@v4
         with:
@@ -24,13 +24,16 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: fuzz-inputs
-          path: "**/testdata/fuzz"
+          name: failures
+          path: |
+            **/testdata/fuzz
+            bin/logs
+            bin/models/*.log
 
   # Network partitions, full disks and the Debian package need root.
   root:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
         with:
@@ -40,7 +43,8 @@ jobs:
           go-version: 1.26.x
           check-latest: true
           cache: false
-      - run: sudo env "PATH=$PATH" bash .ci/run faults deb
+      - run: sudo env "PATH=$PATH" bash .ci/run
+      - run: sudo env "PATH=$PATH" bash .ci/run long deb
 
   # The Helm chart, the Compose files and the monitoring files. Network namespaces need root.
   deploy:

@@ -17,7 +17,7 @@ import (
 func consoleAccessibility(t *testing.T, c *harness.Caddy, p page) {
 	axe, err := os.ReadFile("../../tools/node_modules/axe-core/axe.min.js")
 	if err != nil {
-		t.Skip("axe-core is not installed: run npm ci in tools, as the types step of .ci/run does")
+		t.Skip("axe-core is not installed: run npm ci in tools")
 	}
 	putMall(t, c)
 	put(t, c, "module/mall/long", `{"payload": `+encoded(strings.Repeat("// a comment\nconsole.log('text', 1);\n", 50))+`}`)

@@ -2,7 +2,7 @@
 // requests, runs them through a real Caddy process, and compares what happens with a small model that shares no
 // code with the gateway. Each request is also repeated without the cache steps, and must get the same response.
 //
-// The default run is seeded. The long form draws a new seed, and prints it on failure:
+// The default run is seeded. The long form draws new seeds, and prints them:
 //
-//	go test ./tests/model -timeout 1h -args -rapid.seed 0 -rapid.checks 5000
+//	bash .ci/models tests/model
 package model

@@ -32,7 +32,7 @@ const page = "../../docs/reference/packages.md"
 
 const head = `# Packages
 
-Written by ` + "`bash .ci/run packages`" + `, which calls each of these packages in a module. Do not edit.
+Written by ` + "`go test ./tests/packages -update`" + `, which calls each of these packages in a module. Do not edit.
 
 How modules import packages is said in [web standards](../web.md#npm-packages). Others work if
 they need nothing but what is listed there.
