@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -130,7 +131,7 @@ func (a *App) Explain(ctx context.Context, request explain.Request) (*explain.An
 
 // Audit implements [adminext.App].
 func (a *App) Audit(selected func(namespace string) bool) *audit.Report {
-	return a.node.Gateway.Audit(selected)
+	return check.Audit(a.node.Gateway, selected)
 }
 
 // Schedules implements [adminext.App].

@@ -23,6 +23,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/storage"
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -204,7 +205,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if a.config.Backup, err = a.backupOptions(); err != nil {
 		return err
 	}
-	if err = a.node.Prepare(a.config); err != nil || !node.IsTrial() {
+	if err = a.node.Prepare(a.config); err != nil || !node.IsValidating() {
 		return err
 	}
 	return a.tryResources()
@@ -323,8 +324,8 @@ func (a *App) Consumers() handlers.Consumers { return servingConsumers{a} }
 func (a *App) GlobalHeaderList() handlers.GlobalHeaders { return a.headers }
 
 // Site implements [handlers.App].
-func (a *App) Site(ctx context.Context, modules []*resource.Module, namespace string, limits *handlers.Limits) (*gateway.Site, error) {
-	return a.node.Gateway.NewSite(node.WithEnv(ctx, a.Env), gateway.SiteOptions{
+func (a *App) Site(ctx context.Context, modules []*resource.Module, namespace string, limits *handlers.Limits) (*script.Site, error) {
+	return a.node.Gateway.Scripts.NewSite(node.WithEnv(ctx, a.Env), script.SiteOptions{
 		Modules: modules, Namespace: namespace, Limits: limits.Over(a.Limits.js()),
 	})
 }

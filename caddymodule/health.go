@@ -8,7 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // Health implements [adminext.App].
@@ -17,7 +17,7 @@ func (a *App) Health(namespace, service string) (adminext.ServiceHealth, error) 
 	return serviceHealth(found), err
 }
 
-func serviceHealth(found gateway.Health) adminext.ServiceHealth {
+func serviceHealth(found upstream.Health) adminext.ServiceHealth {
 	health := adminext.ServiceHealth{Checks: append([]string{}, found.Checks...), Upstreams: []adminext.UpstreamHealth{}}
 	for _, up := range found.Upstreams {
 		health.Upstreams = append(health.Upstreams, adminext.UpstreamHealth{

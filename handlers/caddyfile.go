@@ -67,7 +67,7 @@ func namespaceOption(d *caddyfile.Dispenser, to *string) error {
 // parseScript reads the directive dgate_js. A matcher that is probably meant to be a file is an error.
 func parseScript(h httpcaddyfile.Helper) ([]httpcaddyfile.ConfigValue, error) {
 	h.Next()
-	if h.NextArg() && script(h.Val()) && (h.Val()[0] == '/' || h.Val()[0] == '@') {
+	if h.NextArg() && isScript(h.Val()) && (h.Val()[0] == '/' || h.Val()[0] == '@') {
 		return nil, h.Errf("%s is read as a matcher; for the file of that name write: dgate_js * %[1]s", h.Val())
 	}
 	h.Reset()

@@ -9,8 +9,9 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -24,8 +25,8 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 		return nil, err
 	}
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), request.Discard(), new(caddyhttp.Server))
-	canaries := app.Gateway().CanaryNotes(q.Namespace, r)
-	m, a := app.Gateway().Explain(q.Namespace, r)
+	canaries := check.CanaryNotes(app.Gateway(), q.Namespace, r)
+	m, a := check.Explain(app.Gateway(), q.Namespace, r)
 	a.Notes = append(a.Notes, canaries...)
 	if unserved(app.Policies().ctx, r) {
 		a.Notes = append(a.Notes, "no site with the directive dgate matches the host "+resource.CanonicalHost(r.Host)+", so this request would not reach the gateway; a site address such as http://:8080 matches all hosts")
@@ -36,7 +37,7 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 	request.StateOf(r).Names = m.Names()
 	if err := app.Policies().chains.Explain(*m, r, a.Steps); err != nil {
 		a.Status, a.Error = http.StatusServiceUnavailable, err.Error()
-		if rejection, ok := errors.AsType[*gateway.StatusError](err); ok {
+		if rejection, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 			a.Status, a.Error = rejection.Status, rejection.Err.Error()
 		}
 	}

@@ -35,14 +35,14 @@ var types = map[string]string{
 	".json": resource.JavaScript, // data, which the others import
 }
 
-// script reports whether a file has the extension of a module.
-func script(file string) bool { return types[strings.ToLower(filepath.Ext(file))] != "" }
+// isScript reports whether a file has the extension of a module.
+func isScript(file string) bool { return types[strings.ToLower(filepath.Ext(file))] != "" }
 
 // readScript reads the files of a script, of which the first is the entry.
 func readScript(files []string) ([]ScriptModule, error) {
 	modules := make([]ScriptModule, len(files))
 	for i, file := range files {
-		if !script(file) {
+		if !isScript(file) {
 			return nil, fmt.Errorf("%s is not a script: its name must end in .ts, .mts, .cts, .tsx, .js, .mjs, .cjs, .jsx or, for data, .json", file)
 		}
 		source, err := readSource(file)
@@ -69,7 +69,7 @@ func readScript(files []string) ([]ScriptModule, error) {
 func importsSibling(file string, files []string) func(string) bool {
 	return func(path string) bool {
 		path = filepath.Join(filepath.Dir(file), path)
-		if script(path) {
+		if isScript(path) {
 			path = strings.TrimSuffix(path, filepath.Ext(path))
 		}
 		return slices.ContainsFunc(files, func(other string) bool { return strings.TrimSuffix(other, filepath.Ext(other)) == path })

@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -37,7 +38,7 @@ type App interface {
 	// PrepareServer is called during provisioning with the context of a handler's server.
 	PrepareServer(ctx caddy.Context)
 	// Site compiles modules that run without a route. Unset limits default to the app's.
-	Site(ctx context.Context, modules []*resource.Module, namespace string, limits *Limits) (*gateway.Site, error)
+	Site(ctx context.Context, modules []*resource.Module, namespace string, limits *Limits) (*script.Site, error)
 }
 
 // Gateway routes requests with the resources of the dgate app. The host's domain selects the namespace, and host,

@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/rollout"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -60,7 +61,7 @@ func (p *Policies) TryCondition(when string) (warnings []string, err error) {
 }
 
 // Holds implements [gateway.Conditions].
-func (p *Policies) Holds(condition *gateway.Chain, r *http.Request, as gateway.Reading) (bool, error) {
+func (p *Policies) Holds(condition *gateway.Chain, r *http.Request, as router.Reading) (bool, error) {
 	return p.chains.Holds(condition, r, as)
 }
 

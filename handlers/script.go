@@ -13,7 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
@@ -48,7 +48,7 @@ type Script struct {
 
 	logger *zap.Logger
 	debug  bool
-	site   *gateway.Site
+	site   *script.Site
 	watch  *watch.Watch // nil without Watch
 }
 
@@ -144,7 +144,7 @@ func (h *Script) Cleanup() error {
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
 	client := request.ClientIP(r)
-	err := h.site.Serve(w, r, client, &request.StateOf(r).Trace, func(w http.ResponseWriter, r *http.Request) error {
+	err := h.site.Serve(w, r, client, &request.StateOf(r).Record, func(w http.ResponseWriter, r *http.Request) error {
 		return request.WithStatus(next.ServeHTTP(w, r))
 	})
 	if err != nil {

@@ -8,8 +8,9 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/rollout"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
 // moduleHeader names the versions of the modules that served a request, when Caddy logs at debug level.
@@ -67,14 +68,14 @@ func (h *Gateway) match(r *http.Request) routing {
 	route := routing{state: request.StateOf(r), host: r.Host, began: time.Now()}
 	gw := h.app.Gateway()
 	if err := awaitResources(r.Context(), h.app); err != nil {
-		route.Err = &gateway.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second, Err: err}
+		route.Err = &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second, Err: err}
 		return route
 	}
 	request.Normalize(r)
 	table := gw.Table()
 	route.state.Outdated = table.Outdated()
 	route.Match, route.Err = gw.MatchIn(table, h.Namespace, r)
-	if candidate := gw.TrialFor(table, h.Namespace, r); candidate != nil {
+	if candidate := gw.CandidateFor(table, h.Namespace, r); candidate != nil {
 		env := rollout.Env{Gateway: gw, Table: table, Chains: h.app.Policies().chains, Queue: &h.app.Policies().queue}
 		route.MatchResult, route.rollout = rollout.Begin(env, candidate, h.Namespace, r, route.state, route.MatchResult)
 	}
@@ -102,7 +103,7 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 	match.Stats().InFlight.Add(1)
 	defer match.Stats().InFlight.Add(-1)
 	if match.RunsScripts() {
-		r = gateway.WithClientTrace(r)
+		r = telemetry.WithClientTrace(r)
 	}
 	if match.Chain() == nil {
 		return gw.Serve(w, r, match, client, &route.state.Trace, h.app.Proxy())
@@ -123,7 +124,7 @@ func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Reques
 	cors, ok := route.Match.JSONErrors()
 	status, extra := request.StatusOf(err), route.state.PeekExtra()
 	formatted := extra != nil && extra.WriteError != nil
-	if !ok && !formatted || w.Status != 0 || status < http.StatusBadRequest || status == gateway.StatusClientClosed {
+	if !ok && !formatted || w.Status != 0 || status < http.StatusBadRequest || status == httpmsg.StatusClientClosed {
 		return false
 	}
 	request.SetErrorHeaders(w.Header(), err, h.debug)

@@ -133,8 +133,12 @@ func resolveAllowed(ctx context.Context, guard Guard, dial string) (string, erro
 
 // dials returns the current addresses of the upstreams.
 func (u *Upstreams) dials(ctx context.Context) ([]string, error) {
-	dials, unsupported, err := u.app.Gateway().Table().Dials(ctx, u.Namespace, u.Service)
-	if err == nil && unsupported != nil && !u.hasTransport {
+	service, err := u.app.Gateway().Table().Service(u.Namespace, u.Service)
+	if err != nil {
+		return nil, err
+	}
+	dials, unsupported := service.Dials(ctx)
+	if unsupported != nil && !u.hasTransport {
 		err = fmt.Errorf("%w, but dynamic upstreams provide only addresses: give the reverse_proxy a transport, or use the dgate directive", unsupported)
 	}
 	return dials, err

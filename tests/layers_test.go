@@ -15,14 +15,17 @@ const module = "github.com/dgate-io/caddy-dgate"
 // layers has the packages of this module from the bottom to the top. A package imports only from
 // layers below its own, and from packages that share its line: those of one directory tree.
 var layers = [][]string{
-	{"internal/atomicfile", "internal/clock", "internal/drain", "internal/duration", "internal/httpwriter"},
+	{"internal/atomicfile", "internal/clock", "internal/drain", "internal/duration", "internal/httpmsg", "internal/httpwriter"},
 	{"internal/change/candidate", "internal/text/codeframe", "internal/http1", "internal/js/jsx", "internal/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/schedule", "internal/js/sourcemap", "internal/gateway/tail", "internal/text", "internal/urlpath", "internal/version", "internal/watch", "types"},
 	{"internal/change/rehearsal", "internal/gateway/traffic"},
-	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt"},
+	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt", "internal/gateway/telemetry"},
 	{"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain", "internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest", "internal/importer/openapi", "internal/state"},
 	{"internal/backup", "internal/js/host", "internal/importer/kong", "internal/change", "internal/keyring"},
+	{"internal/gateway/router", "internal/gateway/upstream"},
 	{"internal/hook", "internal/cli/adminclient", "internal/change/history", "internal/moduledata"},
+	{"internal/gateway/script"},
 	{"internal/gateway", "internal/cli"},
+	{"internal/gateway/check"},
 	{"raftstorage/internal/disk", "raftstorage/internal/lock", "raftstorage/internal/wire"},
 	{"raftstorage/internal/form"},
 	{"handlers/internal"},
@@ -73,6 +76,16 @@ var forbidden = []struct {
 		names: []string{"github.com/hashicorp/raft", "github.com/dop251/goja"},
 	},
 	{
+		who:    "internal/gateway/upstream",
+		names:  []string{module + "/internal/js", module + "/internal/hook"},
+		except: []string{module + "/internal/js/sourcemap"}, // for the fields of modules
+	},
+	{
+		who:    "internal/gateway/router",
+		names:  []string{module + "/internal/js", module + "/internal/hook"},
+		except: []string{module + "/internal/js/sourcemap"}, // for the fields of modules
+	},
+	{
 		who:   "internal/js",
 		names: []string{"github.com/hashicorp/raft", "go.etcd.io/bbolt"},
 	},
@@ -101,6 +114,9 @@ func TestLayers(t *testing.T) {
 			}
 			if below(name, "handlers/internal") && strings.HasPrefix(relative(imported), "handlers/policy/") {
 				t.Errorf("%s imports the policy %s: use its traits", p.ImportPath, imported)
+			}
+			if name == "handlers/internal/proxy" && relative(imported) == "internal/gateway" {
+				t.Errorf("%s imports the routing table: use internal/gateway/upstream", p.ImportPath)
 			}
 			if l, other := layerOf(relative(imported)); l > layer || l == layer && other != tree {
 				t.Errorf("%s imports %s, which is not below it", p.ImportPath, imported)

@@ -25,7 +25,7 @@ type canaryPilot struct {
 }
 
 // steer takes the step that the counts of all nodes call for, if any.
-func (p *canaryPilot) steer(ctx context.Context, t *gateway.Trial) {
+func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	n, rec, now := p.node, t.Record, time.Now()
 	report := n.report(t)
 	switch reason := cmp.Or(report.Stopped, rec.TooManyErrors(report.Counts), p.recent.TooManyErrors(rec, report.Counts, now)); {
@@ -70,7 +70,7 @@ func (p *canaryPilot) failed(message string, err error, fields ...zap.Field) {
 }
 
 // ended counts the end of the canary. t is nil if it was removed.
-func (p *canaryPilot) ended(rec *candidate.Record, t *gateway.Trial) {
+func (p *canaryPilot) ended(rec *candidate.Record, t *gateway.Candidate) {
 	outcome := candidate.Aborted
 	if t == nil {
 		end, err := change.CanaryEnd(p.node.Store.DB(), rec.ID)
@@ -101,7 +101,7 @@ func newCanaryMetrics(d *descs) canaryMetrics {
 
 func (m *canaryMetrics) collect(out chan<- prometheus.Metric, table *gateway.Table) {
 	m.ended.Collect(out)
-	for _, t := range table.Trials() {
+	for _, t := range table.Candidates() {
 		if t.Record.Mode != candidate.Canary {
 			continue
 		}

@@ -18,8 +18,8 @@ const candidateSubject = "candidate"
 // countsPause is how often they do so.
 const countsPause = time.Second
 
-// trialCounts are what one node has counted.
-type trialCounts struct {
+// nodeCounts are what one node has counted.
+type nodeCounts struct {
 	Candidate string           `json:"candidate"` // its ID
 	Final     bool             `json:"final"`     // nothing more will come
 	Counts    candidate.Counts `json:"counts"`
@@ -27,41 +27,41 @@ type trialCounts struct {
 	heard time.Time
 }
 
-// trialNews has what the other nodes have told last.
-type trialNews struct {
+// peerCounts has what the other nodes have told last.
+type peerCounts struct {
 	mu   sync.Mutex
-	last map[newsKey]trialCounts
+	last map[newsKey]nodeCounts
 }
 
 type newsKey struct{ node, candidate string }
 
 // hear takes in what another node tells.
-func (n *trialNews) hear(from string, message []byte) error {
-	c := trialCounts{heard: time.Now()}
+func (n *peerCounts) hear(from string, message []byte) error {
+	c := nodeCounts{heard: time.Now()}
 	if err := json.Unmarshal(message, &c); err != nil {
 		return err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.last == nil {
-		n.last = map[newsKey]trialCounts{}
+		n.last = map[newsKey]nodeCounts{}
 	}
 	n.last[newsKey{from, c.Candidate}] = c
 	return nil
 }
 
 // prune forgets the counts of candidates that are gone. Recent ones may be of a candidate that the table lacks so far.
-func (n *trialNews) prune(table *gateway.Table) {
+func (n *peerCounts) prune(table *gateway.Table) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	maps.DeleteFunc(n.last, func(key newsKey, c trialCounts) bool {
-		return table.Trial(key.candidate) == nil && time.Since(c.heard) > time.Minute
+	maps.DeleteFunc(n.last, func(key newsKey, c nodeCounts) bool {
+		return table.Candidate(key.candidate) == nil && time.Since(c.heard) > time.Minute
 	})
 }
 
 // Candidate reports how the newest candidate does on all nodes; nil if there is none.
 func (n *Node) Candidate() *candidate.Report {
-	all := n.Gateway.Table().Trials()
+	all := n.Gateway.Table().Candidates()
 	if len(all) == 0 {
 		return nil
 	}
@@ -70,13 +70,13 @@ func (n *Node) Candidate() *candidate.Report {
 
 // CandidateReport reports how a candidate does on all nodes; nil if this node does not have it.
 func (n *Node) CandidateReport(id string) *candidate.Report {
-	if t := n.Gateway.Table().Trial(id); t != nil {
+	if t := n.Gateway.Table().Candidate(id); t != nil {
 		return n.report(t)
 	}
 	return nil
 }
 
-func (n *Node) report(t *gateway.Trial) *candidate.Report {
+func (n *Node) report(t *gateway.Candidate) *candidate.Report {
 	rec, now := t.Record, time.Now()
 	r, over := candidate.NewReport(rec, now), rec.Over(now)
 	if rec.Aborted == "" && t.Problem != nil {
@@ -86,10 +86,10 @@ func (n *Node) report(t *gateway.Trial) *candidate.Report {
 		r.Missing = append(r.Missing, n.Store.ID())
 	}
 	all := []candidate.Counts{t.Tally.Counts()}
-	n.trials.mu.Lock()
-	defer n.trials.mu.Unlock()
+	n.peerCounts.mu.Lock()
+	defer n.peerCounts.mu.Unlock()
 	for _, other := range n.Store.Others() {
-		told, ok := n.trials.last[newsKey{other, rec.ID}]
+		told, ok := n.peerCounts.last[newsKey{other, rec.ID}]
 		if !ok || over && !told.Final {
 			r.Missing = append(r.Missing, other)
 		}
@@ -110,9 +110,9 @@ func (n *Node) followCandidates(ctx context.Context) {
 	changes, known := n.Store.DB().Subscribe(0), map[string]bool{}
 	for {
 		table := n.Gateway.Table()
-		maps.DeleteFunc(known, func(id string, _ bool) bool { return table.Trial(id) == nil })
-		n.trials.prune(table)
-		for _, t := range table.Trials() {
+		maps.DeleteFunc(known, func(id string, _ bool) bool { return table.Candidate(id) == nil })
+		n.peerCounts.prune(table)
+		for _, t := range table.Candidates() {
 			if !known[t.Record.ID] {
 				known[t.Record.ID] = true
 				following.Go(func() { n.followCandidate(ctx, t) })
@@ -126,14 +126,14 @@ func (n *Node) followCandidates(ctx context.Context) {
 }
 
 // followCandidate tells the others what this node counts, and steers a canary, until the candidate has ended.
-func (n *Node) followCandidate(ctx context.Context, t *gateway.Trial) {
+func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 	id := t.Record.ID
 	defer n.Gateway.EndRehearsal(id)
 	var pilot *canaryPilot
 	if t.Record.Mode == candidate.Canary && t.Record.Aborted == "" {
 		pilot = &canaryPilot{node: n}
 	}
-	for last := t.Record; ctx.Err() == nil; t = n.Gateway.Table().Trial(id) {
+	for last := t.Record; ctx.Err() == nil; t = n.Gateway.Table().Candidate(id) {
 		if pilot != nil && (t == nil || t.Record.Aborted != "") {
 			pilot.ended(last, t)
 			pilot = nil
@@ -142,7 +142,7 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Trial) {
 			return
 		}
 		last = t.Record
-		message := trialCounts{Candidate: id, Final: finished(t), Counts: t.Tally.Counts()}
+		message := nodeCounts{Candidate: id, Final: finished(t), Counts: t.Tally.Counts()}
 		if message.Final {
 			n.Gateway.EndRehearsal(id)
 		}
@@ -163,7 +163,7 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Trial) {
 const openGrace = 2 * time.Second
 
 // finished ends the counting for a candidate that is over, and reports whether the counts are final.
-func finished(t *gateway.Trial) bool {
+func finished(t *gateway.Candidate) bool {
 	switch now := time.Now(); {
 	case !t.Record.Over(now):
 		return false
@@ -176,7 +176,7 @@ func finished(t *gateway.Trial) bool {
 }
 
 // tellAll tells all other nodes, and whether they have heard it.
-func (n *Node) tellAll(ctx context.Context, c trialCounts) bool {
+func (n *Node) tellAll(ctx context.Context, c nodeCounts) bool {
 	message, err := json.Marshal(c)
 	if err != nil {
 		return false

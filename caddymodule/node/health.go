@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // askTimeout is how long another node may take to report its health checks.
@@ -30,7 +30,7 @@ type ServiceHealth struct {
 	// Node is the name of that node.
 	Node string
 	// Health is valid if Err is nil.
-	Health gateway.Health
+	Health upstream.Health
 	Err    error
 }
 

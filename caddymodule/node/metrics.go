@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
@@ -135,12 +135,12 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		out <- gauge(m.upstreamInFlight, float64(up.Requests), labels...)
 		out <- counter(m.addressFailures, up.Failures, labels...)
 	}
-	for name, s := range g.Hooks() {
+	for name, s := range g.Scripts.Hooks() {
 		if collectDurations(out, m.hook, &s.Took, name.Namespace, name.Module, name.Hook) {
 			out <- counter(m.hookFailures, s.Failures.Load(), name.Namespace, name.Module, name.Hook)
 		}
 	}
-	total, idle := g.VMs()
+	total, idle := g.Scripts.Engine.VMs(), g.Scripts.Engine.Idle()
 	out <- gauge(m.vms, float64(total))
 	out <- gauge(m.idle, float64(idle))
 	m.failures.Collect(out)
@@ -161,14 +161,14 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 }
 
 // collectDurations sends a histogram, unless nothing has been counted.
-func collectDurations(out chan<- prometheus.Metric, d *prometheus.Desc, durations *gateway.Durations, labels ...string) bool {
+func collectDurations(out chan<- prometheus.Metric, d *prometheus.Desc, durations *telemetry.Durations, labels ...string) bool {
 	atMost, count, sum := durations.Read()
 	if count == 0 {
 		return false
 	}
 	buckets := make(map[float64]uint64, len(atMost))
 	for i, n := range atMost {
-		buckets[gateway.Bounds[i].Seconds()] = n
+		buckets[telemetry.Bounds[i].Seconds()] = n
 	}
 	out <- prometheus.MustNewConstHistogram(d, count, sum.Seconds(), buckets, labels...)
 	return true

@@ -25,6 +25,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -71,13 +72,13 @@ type Node struct {
 	// Ready is closed when there is a table to route by.
 	Ready chan struct{}
 
-	serving  atomic.Bool // see CheckServing
-	key      Key
-	process  string     // tells it from others in records
-	guarding sync.Mutex // held while the rules of Fetch change
-	metrics  *metrics
-	trials   trialNews
-	settings atomic.Pointer[Settings] // those of the newest configuration that has started
+	serving    atomic.Bool // see CheckServing
+	key        Key
+	process    string     // tells it from others in records
+	guarding   sync.Mutex // held while the rules of Fetch change
+	metrics    *metrics
+	peerCounts peerCounts
+	settings   atomic.Pointer[Settings] // those of the newest configuration that has started
 
 	configuring sync.Mutex                // held while they change
 	configs     atomic.Pointer[[]*Config] // that have started and not ended, oldest first
@@ -109,7 +110,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		Applied: func(took time.Duration) { n.metrics.store.apply.Observe(took.Seconds()) },
 		Told: map[string]func(string, []byte) error{
 			limitsSubject:    n.Limiter.Hear,
-			candidateSubject: n.trials.hear,
+			candidateSubject: n.peerCounts.hear,
 			tailSubject:      func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
 		},
 		Asked: map[string]func(context.Context, []byte) (any, error){healthSubject: n.serveHealth, statsSubject: n.serveStats},
@@ -120,11 +121,9 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Fetch.Services = n.service
 	cache := storage.New()
 	n.Gateway = n.newGateway(host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter}, js.Options{Failed: n.metrics.failed})
-	n.Gateway.Secrets = n.Data
-	n.Gateway.Tail = tail.New(others{n.Store, tailSubject})
-	n.Gateway.Traffic = traffic.NewRecorder()
+	n.Gateway.Attach(n.Data, tail.New(others{n.Store, tailSubject}), traffic.NewRecorder())
 	n.Stats = &traffic.Reporter{Recorder: n.Gateway.Traffic, Cluster: others{n.Store, statsSubject}, Node: &alerts{node: n, scans: map[string]quotaScan{}}}
-	n.Gateway.Dry = func() *gateway.Gateway { return n.newGateway(n.replayDeps(cache), js.Options{Replays: true}) }
+	n.Gateway.NewReplayGateway = func() *gateway.Gateway { return n.newGateway(n.replayDeps(cache), js.Options{Replays: true}) }
 	n.Storage = newStorage(n)
 	n.Backups = backup.New(backupSource{n.Store}, n.logger)
 	n.Certs = certs.New(certs.Node{Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Config: func() *certs.Config {
@@ -146,7 +145,7 @@ func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 
 // Writer is what changes resources.
 func (n *Node) Writer() *change.Writer {
-	return &change.Writer{Store: n.measured(), Code: n.Gateway, Sealer: n.Keys, Needs: handlers.SecretNeeds}
+	return &change.Writer{Store: n.measured(), Code: check.Changes{Gateway: n.Gateway}, Sealer: n.Keys, Needs: handlers.SecretNeeds}
 }
 
 // measured is the store for those who change it.

@@ -75,5 +75,5 @@ func Release(key Key) error {
 // isCommand tells what Caddy was started for.
 func isCommand(names ...string) bool { return len(os.Args) > 1 && slices.Contains(names, os.Args[1]) }
 
-// IsTrial tells whether configurations of this process are never started.
-func IsTrial() bool { return isCommand("validate", "adapt") }
+// IsValidating tells whether configurations of this process are never started.
+func IsValidating() bool { return isCommand("validate", "adapt") }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
@@ -26,8 +26,8 @@ type storeMetrics struct {
 
 // newStoreMetrics makes the metrics and adds to d those that are read when they are asked for.
 func newStoreMetrics(d *descs) storeMetrics {
-	bounds := make([]float64, len(gateway.Bounds))
-	for i, bound := range gateway.Bounds {
+	bounds := make([]float64, len(telemetry.Bounds))
+	for i, bound := range telemetry.Bounds {
 		bounds[i] = bound.Seconds()
 	}
 	durations := func(name, help string) prometheus.Histogram {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -23,7 +24,7 @@ func (app) RequireStore() error                      { return nil }
 func (app) PrepareServer(caddy.Context)              {}
 
 // Site is for sites, which there are none of.
-func (app) Site(context.Context, []*resource.Module, string, *handlers.Limits) (*gateway.Site, error) {
+func (app) Site(context.Context, []*resource.Module, string, *handlers.Limits) (*script.Site, error) {
 	return nil, errors.New("sites are not available here")
 }
 

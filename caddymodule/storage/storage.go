@@ -78,7 +78,7 @@ func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
 
 // CertMagicStorage implements [caddy.StorageConverter].
 func (s *Storage) CertMagicStorage() (certmagic.Storage, error) {
-	if node.IsTrial() {
+	if node.IsValidating() {
 		s.trial = newTrial(s.key)
 		return s.trial, nil
 	}

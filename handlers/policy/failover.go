@@ -8,7 +8,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
@@ -28,11 +28,11 @@ type Attempt struct {
 // copy of the request.
 func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
-	extra, outer, held := state.Extra(), state.Answered, &heldResponse{request: r, earlier: state.Fault}
+	extra, outer, held := state.Extra(), state.OnResult, &heldResponse{request: r, earlier: state.Fault}
 	held.ResponseWriter, held.Hook = w, held
 	extra.Service, extra.RetryOn = a.Service, nil
-	defer func() { state.Answered = outer }()
-	state.Answered = func(res *http.Response, err error) {
+	defer func() { state.OnResult = outer }()
+	state.OnResult = func(res *http.Response, err error) {
 		if outer != nil {
 			outer(res, err)
 		}
@@ -67,7 +67,7 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 type heldResponse struct {
 	httpwriter.Interceptor
 	request *http.Request
-	earlier *gateway.Fault // that of another service
+	earlier *upstream.Fault // that of another service
 	decided bool
 }
 

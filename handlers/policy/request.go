@@ -6,7 +6,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
 // ClientIP returns the client's IP address, as Caddy determines it with trusted_proxies.
@@ -15,7 +15,7 @@ func ClientIP(r *http.Request) string { return request.ClientIP(r) }
 // PathParam returns the decoded value of a parameter of the route's pattern, such as id in /orders/{id}, or "".
 func PathParam(r *http.Request, name string) string {
 	if chain := request.StateOf(r).Chain; chain != nil {
-		return chain.Params.Param(chain.Match, name)
+		return chain.Params.Param(chain.Match.Routing, name)
 	}
 	return ""
 }
@@ -73,7 +73,7 @@ func Add(r *http.Request, counter, label string, n int) {
 }
 
 // AcceptsGzip reports whether the request's Accept-Encoding allows gzip.
-func AcceptsGzip(r *http.Request) bool { return gateway.AcceptsGzip(r.Header) }
+func AcceptsGzip(r *http.Request) bool { return httpmsg.AcceptsGzip(r.Header) }
 
 // Log sets a field of the access log's dgate object, and the placeholder {http.dgate.<name>}.
 func Log(r *http.Request, name, value string) { request.StateOf(r).SetField(name, value) }

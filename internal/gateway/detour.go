@@ -2,37 +2,83 @@ package gateway
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Via returns m with another service of its namespace, whose policies do not run. The error is a *StatusError.
 func (g *Gateway) Via(ctx context.Context, m Match, service string) (Match, error) {
-	s, err := g.callable(ctx, m.Plan.names.Namespace, service)
+	s, err := g.callable(ctx, m.Route.Names.Namespace, service)
 	if err != nil {
-		return m, fail(http.StatusServiceUnavailable, "%w", err)
+		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
-	p := *m.Plan
-	p.service, p.names.Service, p.headers.service = s, service, []string{service}
-	m.Plan = &p
+	p := *m.Route
+	p.Service, p.Names.Service = s, service
+	m.Route = &p
 	return m, nil
 }
 
 // Via is [Gateway.Via] for a match that [Rehearser.Match] has not seen. t is nil for the live table.
-func (r *Rehearser) Via(ctx context.Context, t *Trial, m Match, service string) (Match, error) {
+func (r *Rehearser) Via(ctx context.Context, t *Candidate, m Match, service string) (Match, error) {
 	if t != nil {
 		ctx = t.On(ctx)
 	}
 	m, err := r.live.Via(ctx, m, service)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m.Plan = r.plan(m.Plan)
+	m.Route = r.route(m.Route)
 	return m, err
 }
 
 // RetryOn returns the field of the service, if there is one.
 func (m Match) RetryOn() []int {
-	if m.Plan.service == nil {
+	if m.Route.Service == nil {
 		return nil
 	}
-	return m.Plan.service.res.RetryOn
+	return m.Route.Service.Resource.RetryOn
+}
+
+// Service returns a transport for the requests of scripts to a service, with its load balancing, retries, health checks,
+// timeouts and TLS, but without its policies. Their URLs begin with base. In a canary, it is the candidate's service.
+func (g *Gateway) Service(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, _ error) {
+	s, err := g.callable(ctx, namespace, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	base, to = g.pools.Caller(s)
+	return base, to, nil
+}
+
+// callable finds a service that the gateway itself is to send requests to.
+func (g *Gateway) callable(ctx context.Context, namespace, name string) (*upstream.Service, error) {
+	t := g.table.Load()
+	if tried, ok := ctx.Value(candidateKey{}).(*Candidate); ok {
+		t = tried.table
+	}
+	if t == nil || g.options.Load().Scripted == nil {
+		return nil, errors.New("services are not available here")
+	}
+	view := change.ViewOf(ctx)
+	view.Use(resource.Key{Kind: "service", Namespace: namespace, Name: name})
+	n := t.Namespaces[namespace]
+	if n == nil || n.Services[name] == nil {
+		var others []string
+		if n != nil {
+			others = slices.Sorted(maps.Keys(n.Services))
+		}
+		return nil, fmt.Errorf("there is no service %q in the namespace %s%s", name, namespace, resource.Hint(name, "available:", others))
+	}
+	if view != nil {
+		view.Use(n.Services[name].Keys()...)
+	}
+	return n.Services[name], nil
 }

@@ -10,6 +10,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -21,9 +23,9 @@ type Follower struct {
 	sub     *state.Subscription
 }
 
-// Load compiles what is stored. Changes are live from then on as long as Follow runs.
+// Load compiles the stored resources. Later changes take effect while [Follower.Follow] runs.
 func (g *Gateway) Load(db *state.DB) (*Follower, error) {
-	b := &builder{gateway: g, db: db, units: map[unitKey]*code{}}
+	b := &builder{gateway: g, db: db, bundles: g.Scripts.NewBundles()}
 	var index uint64
 	err := db.View(func(r *state.Reader) error {
 		index = r.Index()
@@ -49,7 +51,7 @@ func (f *Follower) Follow(ctx context.Context) error {
 			return nil
 		}
 		if err != nil && over {
-			f.builder.tried.moved = true
+			f.builder.stored.moved = true
 			f.builder.publish(f.builder.table.Index)
 			continue
 		}
@@ -74,8 +76,8 @@ func (f *Follower) Follow(ctx context.Context) error {
 	}
 }
 
-// routed tells whether tables are made of a kind. Other changes only move the index of the table.
-func routed(kind string) bool {
+// Routed reports whether a kind is part of the table. Other changes only advance its index.
+func Routed(kind string) bool {
 	k, ok := resource.ByName(kind)
 	return ok && k.Routed
 }
@@ -86,19 +88,19 @@ type builder struct {
 	db         *state.DB
 	namespaces map[string]*objects
 	dirty      map[string]bool // namespaces that differ from the table
-	domains    map[resource.Key]*domain
+	domains    map[resource.Key]*router.Domain
 	moved      bool // whether the domains differ from the table
-	units      map[unitKey]*code
-	tried      candidates
+	bundles    script.Bundles
+	stored     storedCandidates
 	table      *Table
 }
 
 // readAll reads everything.
 func (b *builder) readAll(r *state.Reader) error {
 	b.namespaces, b.dirty = map[string]*objects{}, map[string]bool{}
-	b.domains, b.moved = map[resource.Key]*domain{}, true
+	b.domains, b.moved = map[resource.Key]*router.Domain{}, true
 	if b.table != nil {
-		for name := range b.table.namespaces {
+		for name := range b.table.Namespaces {
 			b.dirty[name] = true
 		}
 	}
@@ -120,13 +122,13 @@ func (b *builder) readAll(r *state.Reader) error {
 
 // read reads what has changed.
 func (b *builder) read(r *state.Reader, changes []state.Change) error {
-	stale := false // whether that can change what is tried
+	stale := false // whether the candidates must be read again
 	for _, change := range changes {
 		for _, key := range change.Keys {
-			if key.Kind == state.Candidate || b.tried.keys[key] {
+			if key.Kind == state.Candidate || b.stored.keys[key] {
 				stale = true
 			}
-			if !routed(key.Kind) {
+			if !Routed(key.Kind) {
 				continue
 			}
 			rec, ok, err := r.Get(key)
@@ -146,7 +148,7 @@ func (b *builder) read(r *state.Reader, changes []state.Change) error {
 	return nil
 }
 
-// put takes a stored resource of a routed kind over.
+// put adds or replaces a resource of a routed kind.
 func (b *builder) put(rec state.Record) error {
 	obj, err := rec.Object()
 	if err != nil {
@@ -163,7 +165,7 @@ func (b *builder) put(rec state.Record) error {
 		b.objects(o.Namespace).routes[o.Name] = o
 	case *resource.Domain:
 		b.moved = true
-		b.domains[o.Key()] = parseDomain(o)
+		b.domains[o.Key()] = router.ParseDomain(o)
 	}
 	return nil
 }
@@ -201,8 +203,8 @@ func (b *builder) objects(name string) *objects {
 	return objs
 }
 
-// publish compiles what is dirty and swaps the table. What does not compile keeps its previous
-// form; the others are not held up by it. A change of domains compiles no namespace.
+// publish compiles the dirty namespaces and swaps the table. One that fails to compile keeps its previous version, and
+// does not block the others. A change of domains compiles no namespace.
 func (b *builder) publish(index uint64) {
 	if len(b.dirty) > 0 || b.moved {
 		defer func(began time.Time) { b.gateway.builds.Observe(time.Since(began)) }(time.Now())
@@ -211,39 +213,39 @@ func (b *builder) publish(index uint64) {
 	if before == nil {
 		before = new(Table)
 	}
-	next := &Table{Index: index, namespaces: before.namespaces, domains: before.domains, trials: before.trials, outdated: before.outdated}
-	again := len(b.dirty) > 0 || b.moved || b.tried.moved
+	next := &Table{Index: index, Namespaces: before.Namespaces, Domains: before.Domains, candidates: before.candidates, outdated: before.outdated}
+	again := len(b.dirty) > 0 || b.moved || b.stored.moved
 	var problem error
 	if b.moved {
-		next.domains, problem = newDomains(b.domains)
+		next.Domains, problem = router.NewDomains(b.domains)
 		if h := b.gateway.hosts; h != nil {
-			h.Update(next.domains.stored())
+			h.Update(next.Domains.All())
 		}
 		b.moved = problem != nil
 	}
 	compiling := len(b.dirty) > 0
 	if compiling {
-		next.namespaces = make(map[string]*namespace, len(before.namespaces))
-		maps.Copy(next.namespaces, before.namespaces)
+		next.Namespaces = make(map[string]*Namespace, len(before.Namespaces))
+		maps.Copy(next.Namespaces, before.Namespaces)
 	}
 	for name := range b.dirty {
 		objs := b.namespaces[name]
 		if objs == nil || objs.namespace == nil {
-			delete(next.namespaces, name)
+			delete(next.Namespaces, name)
 			delete(b.dirty, name)
 			continue
 		}
-		n, err := compile(objs, next.namespaces[name], b.unit)
+		n, err := compile(objs, next.Namespaces[name], b.bundles)
 		if err != nil {
 			problem = err
 			continue
 		}
-		b.warnOfClashes(next.namespaces[name], n)
-		next.namespaces[name] = n
+		b.warnOfClashes(next.Namespaces[name], n)
+		next.Namespaces[name] = n
 		delete(b.dirty, name)
 	}
 	if again {
-		next.trials, b.tried.moved = b.trials(next), false
+		next.candidates, b.stored.moved = b.candidates(next), false
 	}
 	b.table = next
 	if again {
@@ -255,47 +257,31 @@ func (b *builder) publish(index uint64) {
 	b.gateway.live.reach(index, problem)
 }
 
-// warnOfClashes tells what is new of what several routes claim. before may be nil.
-func (b *builder) warnOfClashes(before, n *namespace) {
-	for _, clash := range n.router.clashes {
-		if before == nil || !slices.Contains(before.router.clashes, clash) {
+// warnOfClashes logs the clashes between routes that before, which may be nil, did not have.
+func (b *builder) warnOfClashes(before, n *Namespace) {
+	for _, clash := range n.Router.Clashes {
+		if before == nil || !slices.Contains(before.Router.Clashes, clash) {
 			b.gateway.options.Load().Logger.Warn("several routes match the same requests: change all but one",
-				zap.String("namespace", n.res.Name), zap.String("clash", clash))
+				zap.String("namespace", n.Resource.Name), zap.String("clash", clash))
 		}
 	}
-}
-
-// unit finds or makes the bundle of a list of modules.
-func (b *builder) unit(modules []*resource.Module) *code {
-	key := keyOf(modules)
-	c := b.units[key]
-	if c == nil {
-		c = b.gateway.newCode(modules, nil)
-		b.units[key] = c
-	}
-	return c
 }
 
 // release closes the bundles that no route of the table runs.
 func (b *builder) release() {
-	used := map[*code]bool{}
+	used := map[*script.Bundle]bool{}
 	for n := range b.table.compiled() {
 		for _, s := range n.scheduled {
 			used[s.code] = true
 		}
-		for _, p := range n.plans {
-			if p.code != nil {
-				used[p.code] = true
+		for _, p := range n.Routes {
+			if p.Bundle != nil {
+				used[p.Bundle] = true
 			}
-			for _, s := range p.chain.scripts() {
-				used[s.code] = true
+			for _, s := range p.Chain.ScriptSteps() {
+				used[s.Bundle] = true
 			}
 		}
 	}
-	for key, c := range b.units {
-		if !used[c] {
-			delete(b.units, key)
-			c.close()
-		}
-	}
+	b.bundles.Keep(used)
 }

@@ -15,42 +15,28 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// following makes a gateway that follows a store with so many routes in the namespace default.
+// following returns a gateway that follows a store with so many routes in the default namespace.
 func following(tb testing.TB, routes int) (*Gateway, *change.Writer) {
 	tb.Helper()
-	store := changetest.New(tb)
-	changes := []change.Change{
-		{Object: &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}}},
-		{Object: &resource.Collection{Name: "c", Namespace: "default"}},
-	}
-	for i := range routes {
-		changes = append(changes, change.Change{Object: &resource.Route{Name: fmt.Sprintf("r%d", i), Namespace: "default", Service: "s", Paths: []string{fmt.Sprintf("/r%d", i)}, Methods: []string{"GET"}}})
-	}
-	if _, err := (&change.Writer{Store: store}).Apply(tb.Context(), changes...); err != nil {
-		tb.Fatal(err)
-	}
-	return follow(tb, store)
+	return follow(tb, gatewaytest.Store(tb, routes))
 }
 
-// follow makes a gateway that follows a store until the test ends.
+// follow returns a gateway that follows a store until the test ends, and a writer that waits for it.
 func follow(tb testing.TB, store *changetest.Store) (*Gateway, *change.Writer) {
 	tb.Helper()
 	g := newGateway()
-	follower, err := g.Load(store.DB())
-	if err != nil {
-		tb.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		if err := follower.Follow(ctx); err != nil {
-			tb.Error(err)
-		}
-	})
-	tb.Cleanup(func() { cancel(); wg.Wait() })
-	return g, &change.Writer{Store: store, Code: g}
+	gatewaytest.Follow(tb, g.Load, store)
+	return g, &change.Writer{Store: store, Code: unchecked{g}}
+}
+
+// unchecked is a [change.Code] that accepts everything.
+type unchecked struct{ *Gateway }
+
+func (unchecked) Check(context.Context, *state.DB, []change.Change) ([]string, error) {
+	return nil, nil
 }
 
 func newGateway() *Gateway { return New(js.Options{}, Options{Logger: zap.NewNop()}) }
@@ -73,21 +59,19 @@ type counted struct {
 
 func (c *counted) Keep([]*Chain) { c.kept.Add(1) }
 
-func (c *counted) Warnings([]resource.Step, []string, func(string) bool) []string { return nil }
-
 // A document moves the index of the table and nothing else.
 func TestDocumentsDoNotCompile(t *testing.T) {
 	g, w := following(t, 1)
 	policies := new(counted)
 	g.Configure(Options{Logger: zap.NewNop(), Policies: policies})
-	before, kept := g.Table().namespaces["default"], policies.kept.Load()
+	before, kept := g.Table().Namespaces["default"], policies.kept.Load()
 	index := putDocument(t, w, 1)
 	if err := g.Live(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
 	after := g.Table()
-	if after.Index != index || after.namespaces["default"] != before {
-		t.Errorf("table at %d instead of %d, namespace compiled again: %t", after.Index, index, after.namespaces["default"] != before)
+	if after.Index != index || after.Namespaces["default"] != before {
+		t.Errorf("table at %d instead of %d, namespace compiled again: %t", after.Index, index, after.Namespaces["default"] != before)
 	}
 	if policies.kept.Load() != kept {
 		t.Error("all policies were looked at again")
@@ -96,7 +80,7 @@ func TestDocumentsDoNotCompile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if after = g.Table(); after.Index < result.Index || after.namespaces["default"] == before || policies.kept.Load() == kept {
+	if after = g.Table(); after.Index < result.Index || after.Namespaces["default"] == before || policies.kept.Load() == kept {
 		t.Error("a service does not change the table")
 	}
 }
@@ -118,7 +102,7 @@ func TestChangesAtOnce(t *testing.T) {
 					t.Errorf("%s: %v", name, err)
 					return
 				}
-				if _, ok := g.Table().namespaces["default"].plans[name]; !ok {
+				if _, ok := g.Table().Namespaces["default"].Routes[name]; !ok {
 					t.Errorf("%s is said to be in use, and is not", name)
 					return
 				}

@@ -20,30 +20,21 @@ func FuzzUpstreamPath(f *testing.F) {
 			t.Skip()
 		}
 		for _, strip := range []bool{false, true} {
-			n := testNamespace(t, &resource.Route{Paths: []string{"/w/*"}, Methods: []string{"GET"}, StripPath: strip})
-			r := testRequest(t, "GET", path)
-			m, err := n.router.match(r, nil)
-			if err != nil {
+			route := &resource.Route{Paths: []string{"/w/*"}, Methods: []string{"GET"}, StripPath: strip}
+			uri := upstreamURL(t, route, resource.Service{URLs: []string{"http://up/v1/x"}}, path)
+			if uri == "400" || uri == "404" {
 				continue
 			}
-			svc := resource.Service{Name: "s", URLs: []string{"http://up/v1/x"}}
-			if m.Plan.service, err = compileService(&svc, nil); err != nil {
-				t.Fatal(err)
+			got, err := url.ParseRequestURI(uri)
+			if err != nil {
+				t.Fatalf("%q leads to %q: %v", path, uri, err)
 			}
-			g := new(Gateway)
-			g.Configure(Options{})
-			x := g.exchange(t.Context(), m, new(Trace))
-			x.Next(t.Context())
-			got := x.UpstreamRequest(t.Context(), r).URL
 			escaped := got.EscapedPath()
 			if escaped != "/v1/x" && !strings.HasPrefix(escaped, "/v1/x/") {
 				t.Errorf("%q leads to %q", path, escaped)
 			}
 			if urlpath.HasDots(escaped) {
 				t.Errorf("%q leads to %q, which has dots", path, escaped)
-			}
-			if _, err := url.ParseRequestURI(got.RequestURI()); err != nil {
-				t.Errorf("%q leads to %q: %v", path, got.RequestURI(), err)
 			}
 		}
 	})

@@ -1,15 +1,13 @@
-// Package gateway turns the stored resources into a table that requests are routed by, and runs
-// a request through its route: modules, proxying, errors.
+// Package gateway compiles the stored resources into a routing table, and serves requests by it. Package router matches
+// them, script runs their hooks, and upstream proxies them. Package check examines changes against the table.
 //
-// The table is immutable and swapped whole. A request keeps the one it started with, so a change
-// never disturbs what is in flight, and a change that cannot be compiled leaves the previous
-// table in place.
-//
-// The package knows no Caddy: proxying is behind [Forwarder]. It stores nothing and decides
-// nothing about what may be stored beyond whether code works.
+// The table is immutable and swapped whole. A request keeps the one that it started with, and a change that fails to
+// compile leaves the previous one in place.
 package gateway
 
 import (
+	"cmp"
+	"context"
 	"iter"
 	"strings"
 	"sync"
@@ -18,9 +16,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/hosts"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -33,93 +33,79 @@ type Options struct {
 	Tags []string
 	// Env names the environment variables that scripts can see. VMs that saw others are replaced.
 	Env []string
-	// AllowedDomains are the hosts that are answered where no namespace is given. Default: all.
+	// AllowedDomains limits the hosts that are served unless a site selects a namespace. Default: all.
 	AllowedDomains []resource.HostPattern
 	// NoDefault keeps requests for hosts that no domain has from the default namespace.
 	NoDefault bool
-	// Proxies makes proxies for services that need their own. Nil: they are served like the others.
-	Proxies Proxies
-	// Scripted forwards requests that scripts make to services. Nil: they cannot make any.
-	Scripted Forwarder
-	// Discover enables the field `discovery` of services. Otherwise their URLs are dialled by name.
-	Discover bool
-	// Resolvers are the DNS servers for that, as IP addresses with optional ports. Default: those of the system.
+	// Proxies, Scripted, Discover and Resolvers are as in [upstream.Options]. Without Scripted, scripts cannot call services.
+	Proxies   upstream.Proxies
+	Scripted  upstream.Forwarder
+	Discover  bool
 	Resolvers []string
-	// Policies makes the policies that resources use. Nil: there are none, and requests pass.
+	// Policies compiles the steps and conditions of resources. It may be nil.
 	Policies Policies
 	// Logger is the parent of the loggers of modules. Required.
 	Logger *zap.Logger
 
-	tags []string // the value of X-DGate-Tags, or nil
-	env  string   // Env, to compare with
-
 	allowed *hosts.Index // AllowedDomains, or nil
 }
 
-// Hosts is told which domains there are, and knows hosts that requests must not be for any more.
+// Hosts follows the domains, for their certificates.
 type Hosts interface {
-	// Update takes the stored domains over, all of them, before requests are routed by them.
+	// Update gets all stored domains before requests are routed by them.
 	Update(domains iter.Seq[*resource.Domain])
-	// Misdirected tells that a host had a certificate because of a domain, and no domain has it now.
+	// Misdirected reports whether a host has a certificate only because of a domain that no longer matches it.
 	Misdirected(host string) bool
 }
 
-// Gateway routes requests. Its methods may be called from any goroutine.
+// Gateway routes requests. It is safe for concurrent use.
 type Gateway struct {
-	// Tail shows requests and consoles to those who watch, if it is not nil. It is set before the first request.
-	Tail *tail.Hub
-
-	// Traffic keeps statistics and failed requests, if it is not nil. It is set before the first request.
+	// Scripts runs the modules of routes, steps and sites.
+	Scripts *script.Runtime
+	// Tail streams requests and script logs, and Traffic keeps statistics. Both are nil without [Gateway.Attach].
+	Tail    *tail.Hub
 	Traffic *traffic.Recorder
+	// NewReplayGateway returns a gateway whose scripts have no effect, for rehearsals. It is set before the first request.
+	NewReplayGateway func() *Gateway
 
-	// Dry makes a gateway whose scripts have no effect, for rehearsals. It is set before the first request.
-	Dry func() *Gateway
-
-	// Secrets has the credentials of services. It is set before the first request.
-	Secrets Secrets
-
-	engine  *js.Engine
 	hosts   Hosts // or nil
 	options atomic.Pointer[Options]
 	table   atomic.Pointer[Table]
 	live    progress
-
-	tasks   backgroundTasks
-	tunnels openTunnels
-
-	retryBuffers atomic.Int64 // bytes of request bodies that are buffered for retryOn
+	pools   upstream.Pools
 
 	rehearsing sync.Mutex
 	rehearsers map[string]*Rehearser // by the ID of their candidate
 
 	swapping  sync.Mutex // held while the table or the options change
-	pools     pools
-	modules   modules
 	unmatched RouteStats
 	homeless  RouteStats // the unmatched requests without a namespace
-	builds    Durations
+	builds    telemetry.Durations
 }
 
-// New makes a gateway that answers nothing until [Gateway.Load] has read the store.
-// The modules are the host modules and globals that scripts can use.
+// New returns a gateway that has no table until [Gateway.Load].
 func New(engine js.Options, options Options) *Gateway {
-	engine = hook.WithHooks(engine)
-	engine.Data = "options"
-	g := &Gateway{engine: js.NewEngine(engine), modules: modules{byName: map[Names]*moduleStats{}}}
+	g := &Gateway{Scripts: script.NewRuntime(engine)}
 	g.Configure(options)
 	g.live.init()
 	return g
 }
 
-// Watch has h told about domains. It must be called before [Gateway.Load].
+// Attach connects the gateway to the services of a node, any of which may be nil. It must precede the first request.
+func (g *Gateway) Attach(secrets upstream.Secrets, hub *tail.Hub, recorder *traffic.Recorder) {
+	g.Tail, g.Scripts.Tail = hub, hub
+	g.Traffic, g.pools.Traffic, g.pools.Secrets = recorder, recorder, secrets
+}
+
+// Watch keeps h informed about the domains. It must precede [Gateway.Load].
 func (g *Gateway) Watch(h Hosts) { g.hosts = h }
 
 // Configure changes the settings, from the next request on.
 func (g *Gateway) Configure(options Options) {
+	var tags []string
 	if len(options.Tags) > 0 {
-		options.tags = []string{strings.Join(options.Tags, ",")}
+		tags = []string{strings.Join(options.Tags, ",")}
 	}
-	options.env = strings.Join(options.Env, ",")
 	if len(options.AllowedDomains) > 0 {
 		var patterns []hosts.Ranked
 		for i, p := range options.AllowedDomains {
@@ -127,11 +113,28 @@ func (g *Gateway) Configure(options Options) {
 		}
 		options.allowed = hosts.NewIndex(patterns)
 	}
-	g.use(&options)
+	g.swapping.Lock()
+	defer g.swapping.Unlock()
+	g.pools.Configure(upstream.Options{
+		Proxies: options.Proxies, Scripted: options.Scripted, Discover: options.Discover, Resolvers: options.Resolvers,
+		Tags: tags, MaxBody: cmp.Or(options.Limits.Body, js.DefaultBody), Logger: options.Logger,
+	})
+	options.keep(g.table.Load())
+	g.Scripts.Configure(script.Options{Limits: options.Limits, Env: strings.Join(options.Env, ","), Logger: options.Logger})
+	g.options.Store(&options)
 }
 
-// VMs returns how many VMs of scripts there are, and how many of them wait for a request.
-func (g *Gateway) VMs() (total, idle int) { return g.engine.VMs(), g.engine.Idle() }
+// Options returns the current settings, which must not be modified.
+func (g *Gateway) Options() *Options { return g.options.Load() }
 
-// Table is what requests are routed by now, or nil as long as the store has not been read.
+// Table returns the current table, or nil before [Gateway.Load].
 func (g *Gateway) Table() *Table { return g.table.Load() }
+
+// Finish closes WebSockets, and waits for the background tasks of scripts until ctx ends. It follows the last request.
+func (g *Gateway) Finish(ctx context.Context) {
+	g.pools.CloseTunnels()
+	defer g.pools.Close()
+	if n := g.Scripts.Wait(ctx); n > 0 {
+		g.options.Load().Logger.Warn("timed out waiting for scheduled runs and ctx.waitUntil tasks; canceling them", zap.Int("hooks", n))
+	}
+}

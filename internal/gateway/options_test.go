@@ -8,12 +8,12 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
 // A module does not run with options that its schema does not allow, even if they are stored.
 func TestStoredOptionsAreChecked(t *testing.T) {
 	g, w := following(t, 0)
-	w.Code = nil // nothing is checked
 	module := &resource.Module{Name: "m", Namespace: "default", Type: resource.TypeScript, Payload: []byte(`
 		export const options = { properties: { level: { enum: ["full"] }, depth: { default: 3 } } };
 		export const requestHandler = (ctx) => ctx.json(ctx.options);`)}
@@ -23,7 +23,7 @@ func TestStoredOptionsAreChecked(t *testing.T) {
 			Use: json.RawMessage(`[{"module":"m","options":` + options + `}]`),
 		}
 	}
-	index := apply(t, w, change.Change{Object: module}, change.Change{Object: route("good", `{"level":"full"}`)}, change.Change{Object: route("bad", `{"level":"none"}`)})
+	index := gatewaytest.Apply(t, w, change.Change{Object: module}, change.Change{Object: route("good", `{"level":"full"}`)}, change.Change{Object: route("bad", `{"level":"none"}`)})
 	if err := g.Live(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestStoredOptionsAreChecked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = m.Chain().Scripts[0].Serve(rec, r, m, "", new(Trace), func(http.ResponseWriter, *http.Request) error { return nil })
+		err = m.Chain().Scripts[0].Serve(rec, r, m.HookInfo("", new(Trace)), func(http.ResponseWriter, *http.Request) error { return nil })
 		got := rec.Body.String()
 		if err != nil {
 			got = err.Error()[:3]

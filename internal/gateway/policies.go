@@ -4,28 +4,30 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// Policies makes the policies that resources use, and keeps them while the table has them.
+// Policies compiles chains, and keeps them while the table has them.
 type Policies interface {
 	Conditions
-	// Try says what is wrong with a policy. field is where it stands in its resource; a mistake is a
-	// *resource.FieldError.
+	// Try checks a step, which is at field in its resource. An invalid option is a *resource.FieldError.
 	Try(field string, step resource.Step) error
-	// Warnings reports what is probably unintended in the steps of a resource. names are what it calls them, and leads tells
-	// whether a route has a path; it is nil for what is no route.
+	// Warnings reports what is probably unintended in the steps of a resource, which it calls by names. leads reports whether
+	// a path has a route; it is nil unless the resource is a route.
 	Warnings(steps []resource.Step, names []string, leads func(path string) bool) []string
-	// Keep readies the policies of some chains and lets those of all others go. Requests that are in
-	// one that goes finish in it. Calls do not overlap.
+	// Keep compiles some chains and retires all others, in which requests in flight finish. Calls do not overlap.
 	Keep([]*Chain)
 }
 
-// Chain is what requests of a route go through before they are served: the policies of its namespace,
-// its own, and those of its service.
+// Chain lists the steps of a route: those of its namespace, its own, and those of its service.
 type Chain struct {
 	// Key is that of all chains that are the same.
 	Key [sha256.Size]byte
@@ -40,16 +42,16 @@ type Chain struct {
 	// Users are the resources that the steps are of.
 	Users []resource.Key
 	// Scripts are the modules of steps that have one, at the same index; nil for the others.
-	Scripts []*Script
+	Scripts []*script.Step
 
-	scripted bool // whether there is any
+	scripted bool // whether any step is a module
 }
 
 // newChain is the chain of a route, or nil if nothing uses policies. The service may be nil.
-func newChain(objs *objects, route *resource.Route, s *service, unit func([]*resource.Module) *code) (*Chain, error) {
+func newChain(objs *objects, route *resource.Route, s *upstream.Service, bundles script.Bundles) (*Chain, error) {
 	users := []resource.PolicyHolder{objs.namespace, route}
 	if s != nil {
-		users = append(users, s.res)
+		users = append(users, s.Resource)
 	}
 	var steps []resource.Step
 	var ids []string
@@ -69,13 +71,16 @@ func newChain(objs *objects, route *resource.Route, s *service, unit func([]*res
 	if err != nil {
 		return nil, fmt.Errorf("route %s: use: %w", route.Name, err)
 	}
-	chain := &Chain{Key: sha256.Sum256(append(data, byte(inherited))), Steps: steps, Inherited: inherited, IDs: ids, Users: of, Scripts: make([]*Script, len(steps))}
+	chain := &Chain{Key: sha256.Sum256(append(data, byte(inherited))), Steps: steps, Inherited: inherited, IDs: ids, Users: of, Scripts: make([]*script.Step, len(steps))}
 	for i, step := range steps {
 		if step.Module != "" {
 			chain.scripted = true
-			if chain.Scripts[i], err = newScript(route, step, bundleOf(of[i], route, step.Module), objs, unit); err != nil {
+			modules, err := objs.bundle(route, bundleOf(of[i], route, step.Module))
+			if err != nil {
 				return nil, err
 			}
+			names := telemetry.Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: step.Module}
+			chain.Scripts[i] = bundles.NewStep(modules, names, step.Options)
 		}
 	}
 	return chain, nil
@@ -92,7 +97,7 @@ func corsChain(n *resource.Namespace) *Chain {
 	}
 	return &Chain{
 		Key: sha256.Sum256(append([]byte("cors "), n.Use...)), Steps: steps, Inherited: len(steps), IDs: stepIDs(n.Key(), steps),
-		Users: slices.Repeat([]resource.Key{n.Key()}, len(steps)), Scripts: make([]*Script, len(steps)),
+		Users: slices.Repeat([]resource.Key{n.Key()}, len(steps)), Scripts: make([]*script.Step, len(steps)),
 	}
 }
 
@@ -106,19 +111,19 @@ func stepIDs(of resource.Key, steps []resource.Step) []string {
 	return ids
 }
 
-// scripts are the modules that a chain, which can be nil, runs.
-func (c *Chain) scripts() (all []*Script) {
+// ScriptSteps are the modules that a chain, which can be nil, runs.
+func (c *Chain) ScriptSteps() (all []*script.Step) {
 	if c == nil || !c.scripted {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(c.Scripts), func(s *Script) bool { return s == nil })
+	return slices.DeleteFunc(slices.Clone(c.Scripts), func(s *script.Step) bool { return s == nil })
 }
 
-// Chain is what the request goes through before it is served, or nil.
-func (m Match) Chain() *Chain { return m.Plan.chain }
+// Chain returns the steps of the route, or nil.
+func (m Match) Chain() *Chain { return m.Route.Chain }
 
-// chains lists those of all routes, also of a canary, and the conditions of routes, also of a rehearsal.
-func (t *Table) chains() (all []*Chain) {
+// Chains lists those of all routes, also of a canary, and the conditions of routes, also of a rehearsal.
+func (t *Table) Chains() (all []*Chain) {
 	for n := range t.compiled() {
 		all = append(all, n.conditions...)
 	}
@@ -126,26 +131,30 @@ func (t *Table) chains() (all []*Chain) {
 		if n.cors != nil {
 			all = append(all, n.cors)
 		}
-		for _, p := range n.plans {
-			if p.chain != nil {
-				all = append(all, p.chain)
+		for _, p := range n.Routes {
+			if p.Chain != nil {
+				all = append(all, p.Chain)
 			}
 		}
 	}
 	return all
 }
 
-// tryPolicies tries what the resources use that change.
-func (c *checker) tryPolicies() (errs []error) {
-	policies := c.gateway.options.Load().Policies
-	if policies == nil {
-		return nil
+// bundleOf names the modules that a step of a resource runs with. Only a route's own steps can import its modules: one
+// of a namespace or a service is the same program on every route.
+func bundleOf(holder resource.Key, route *resource.Route, entry string) []string {
+	if holder.Kind != "route" {
+		return []string{entry}
 	}
-	for _, user := range c.users {
-		for i, step := range user.Steps() {
-			err := policies.Try(fmt.Sprintf("use[%d]", i), step)
-			errs = append(errs, c.locate(user.Key(), err)...)
-		}
-	}
-	return errs
+	return route.Bundle(entry)
+}
+
+// Conditions evaluates the conditions of routes. Each is kept as a [Chain] without steps.
+type Conditions interface {
+	// Holds evaluates a condition, as a [router.Evaluator] does.
+	Holds(condition *Chain, r *http.Request, as router.Reading) (bool, error)
+	// TryCondition compiles a condition. Its error is a *resource.FieldError, and each warning follows the word "when".
+	TryCondition(when string) (warnings []string, err error)
+	// LiveInput names something that a condition reads and only a real request has, or returns "".
+	LiveInput(condition *Chain) string
 }

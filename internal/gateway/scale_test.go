@@ -8,7 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -125,27 +124,6 @@ func BenchmarkScale(b *testing.B) {
 					}
 				}
 			})
-		})
-	}
-}
-
-// BenchmarkApplyHosts checks, stores and compiles routes with distinct hosts in one change.
-func BenchmarkApplyHosts(b *testing.B) {
-	for _, count := range []int{1000, scaleRoutes} {
-		b.Run(fmt.Sprint(count), func(b *testing.B) {
-			for b.Loop() {
-				g, w := following(b, 0)
-				changes := make([]change.Change, count)
-				for i := range changes {
-					r := layouts[4].route(i)
-					r.Namespace, r.Service = "default", "s"
-					changes[i].Object = r
-				}
-				if _, err := w.Apply(b.Context(), changes...); err != nil || len(g.Table().namespaces["default"].plans) != count {
-					b.Fatal(err)
-				}
-			}
-			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*count), "µs/route")
 		})
 	}
 }

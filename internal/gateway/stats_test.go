@@ -8,32 +8,11 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-)
 
-func TestDurations(t *testing.T) {
-	var d Durations
-	for _, took := range []time.Duration{0, Bounds[0], Bounds[0] + 1, 3 * time.Millisecond, time.Hour} {
-		d.Observe(took)
-	}
-	atMost, count, sum := d.Read()
-	var want [len(Bounds)]uint64
-	for i, bound := range Bounds {
-		switch {
-		case bound == Bounds[0]:
-			want[i] = 2
-		case bound < 3*time.Millisecond:
-			want[i] = 3
-		default:
-			want[i] = 4
-		}
-	}
-	if diff := cmp.Diff(want, atMost); diff != "" {
-		t.Errorf("buckets (-want +got):\n%s", diff)
-	}
-	if wantSum := time.Hour + 3*time.Millisecond + 2*Bounds[0] + 1; count != 5 || sum != wantSum {
-		t.Errorf("%d of %s, want 5 of %s", count, sum, wantSum)
-	}
-}
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+)
 
 // TestAnswers: nothing is lost when requests end at the same time.
 func TestAnswers(t *testing.T) {
@@ -57,31 +36,13 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// TestModuleStats: what was counted stays as long as somebody runs the module.
-func TestModuleStats(t *testing.T) {
-	m := modules{byName: map[Names]*moduleStats{}}
-	name := Names{Namespace: "n", Module: "m"}
-	first := m.use(name)
-	if m.use(name) != first {
-		t.Error("a second user has stats of its own")
-	}
-	m.drop(name)
-	if m.byName[name] != first {
-		t.Error("the stats went with one of two users")
-	}
-	m.drop(name)
-	if len(m.byName) > 0 {
-		t.Error("the stats outlive the last user")
-	}
-}
-
 // BenchmarkMeasure is what metrics and traces that nobody records add to a request on a route with a
 // service and one hook.
 func BenchmarkMeasure(b *testing.B) {
 	var (
 		route   RouteStats
-		service ServiceStats
-		hook    HookStats
+		service upstream.Stats
+		hook    script.HookStats
 	)
 	type key int // as many values as Caddy has in the context of a request
 	ctx := b.Context()
@@ -91,10 +52,10 @@ func BenchmarkMeasure(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		began := time.Now()
-		if traced(ctx) {
+		if telemetry.Traced(ctx) {
 			b.Fatal("a trace is recorded")
 		}
-		for _, took := range []*Durations{&service.Took, &hook.Took} {
+		for _, took := range []*telemetry.Durations{&service.Took, &hook.Took} {
 			began := time.Now()
 			took.Observe(time.Since(began))
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
 // BenchmarkScriptSteps sends requests through modules that each read a header and set another.
@@ -28,7 +29,7 @@ func BenchmarkScriptSteps(b *testing.B) {
 			changes = append(changes, change.Change{Object: &resource.Route{
 				Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Use: json.RawMessage("[" + strings.Join(use, ",") + "]"),
 			}})
-			if err := g.Live(b.Context(), apply(b, w, changes...)); err != nil {
+			if err := g.Live(b.Context(), gatewaytest.Apply(b, w, changes...)); err != nil {
 				b.Fatal(err)
 			}
 			b.ReportAllocs()
@@ -49,8 +50,8 @@ func BenchmarkScriptSteps(b *testing.B) {
 
 // through runs the modules of a match from one on.
 func through(m Match, w http.ResponseWriter, r *http.Request, trace *Trace, i int) error {
-	if scripts := m.Chain().scripts(); i < len(scripts) {
-		return scripts[i].Serve(w, r, m, "", trace, func(w http.ResponseWriter, r *http.Request) error { return through(m, w, r, trace, i+1) })
+	if scripts := m.Chain().ScriptSteps(); i < len(scripts) {
+		return scripts[i].Serve(w, r, m.HookInfo("", trace), func(w http.ResponseWriter, r *http.Request) error { return through(m, w, r, trace, i+1) })
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
@@ -67,7 +68,7 @@ func (b *requestBody) read(f *frame) []byte {
 
 func (b *requestBody) load(f *frame) {
 	r := f.s.r
-	if r.Body == nil || r.Body == http.NoBody || Connects(r) {
+	if r.Body == nil || r.Body == http.NoBody || httpmsg.Connects(r) {
 		b.loaded = true
 		return
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
 // newPool compiles a module and returns a pool of VMs that run it.
@@ -91,7 +92,7 @@ func held(t *testing.T) (url string, answer func()) {
 func info() hook.Info {
 	return hook.Info{
 		RemoteAddr: "192.0.2.1",
-		Params:     []hook.Param{{Name: "id", Value: "7"}, {Name: "*", Value: "a/b"}},
+		Params:     []urlpath.Param{{Name: "id", Value: "7"}, {Name: "*", Value: "a/b"}},
 		MaxBody:    1 << 16,
 		Service:    &resource.Service{Name: "svc", Namespace: "ns", URLs: []string{"http://a", "http://b"}, Retries: 3, RetryTimeout: 5},
 		Route:      &resource.Route{Name: "rt", Namespace: "ns", Service: "svc", Modules: []string{"test"}, Paths: []string{"/t/{id}/*"}, Methods: []string{"GET"}},

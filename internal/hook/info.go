@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
 // Info is what a Scope is told about the request it is for. The gateway fills
@@ -12,7 +13,7 @@ type Info struct {
 	// RemoteAddr is the address of the client without a port, as trusted proxies report it.
 	RemoteAddr string
 	// Params are the parameters of the route's pattern, "*" for the wildcard rest.
-	Params []Param
+	Params []urlpath.Param
 	// Options are what ctx.options shows, an object of JSON, or nil.
 	Options json.RawMessage
 	// State is what the scripts of the request share; nil if there is only this one.
@@ -29,9 +30,6 @@ type Info struct {
 	// Namespace is what ctx.namespace() shows, or nil where there is no namespace.
 	Namespace *resource.Namespace
 }
-
-// Param is one parameter of a route's pattern and its unescaped value.
-type Param struct{ Name, Value string }
 
 // serviceFields lists what ctx.service() has, under the names of the resource's JSON.
 func serviceFields(s *resource.Service) []field {

@@ -9,6 +9,7 @@ import (
 	"github.com/dop251/goja"
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
@@ -33,7 +34,7 @@ func (v *requestView) Get(key string) goja.Value {
 	r := f.s.r
 	switch key {
 	case "method":
-		return f.c.str(Method(r))
+		return f.c.str(httpmsg.Method(r))
 	case "path":
 		return f.c.str(r.URL.Path)
 	case "headers":
@@ -68,7 +69,7 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 	s := f.s
 	switch key {
 	case "method":
-		if method := f.methodArg(val); method != Method(s.r) {
+		if method := f.methodArg(val); method != httpmsg.Method(s.r) {
 			s.r.Method = method
 		}
 	case "path":

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
@@ -34,10 +35,10 @@ func (f *frame) webRequest() *goja.Object {
 		u.Scheme = "https"
 	}
 	init := fetch.RequestInit{
-		Method: Method(r), URL: &u, Header: r.Header, Host: r.Host, Size: r.ContentLength,
+		Method: httpmsg.Method(r), URL: &u, Header: r.Header, Host: r.Host, Size: r.ContentLength,
 		Leaves: f.late.whenGone,
 	}
-	if r.Body != nil && r.Body != http.NoBody && !Connects(r) {
+	if r.Body != nil && r.Body != http.NoBody && !httpmsg.Connects(r) {
 		body := io.Reader(r.Body)
 		if list, err := codingsOf(r.Header["Content-Encoding"]); err == nil && len(list) > 0 {
 			for _, name := range list {

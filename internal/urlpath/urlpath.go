@@ -86,3 +86,6 @@ func unhex(c byte) byte {
 
 // Set gives a URL an escaped path. Each character is sent as it is written there, if it may be.
 func Set(u *url.URL, escaped string) { u.Path, u.RawPath = decode(escaped), escaped }
+
+// Param is a parameter of a route's pattern, with its unescaped value.
+type Param struct{ Name, Value string }

@@ -25,6 +25,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -90,7 +91,7 @@ func follow(tb testing.TB, p gateway.Policies) func(...change.Change) {
 		}
 	})
 	tb.Cleanup(wg.Wait)
-	w := &change.Writer{Store: store, Code: g}
+	w := &change.Writer{Store: store, Code: check.Changes{Gateway: g}}
 	apply := func(changes ...change.Change) {
 		for batch := range slices.Chunk(changes, 1000) {
 			if _, err := w.Apply(tb.Context(), batch...); err != nil {

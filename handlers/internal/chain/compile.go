@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 )
 
 // compiled is a chain that is ready to run, unless it has an error. Routes with equal steps share it.
@@ -25,7 +26,7 @@ type compiled struct {
 	// credentials, so they can be removed only after the last step.
 	identity, ambiguous []string
 
-	params        gateway.ParamReader
+	params        router.ParamReader
 	readsCaptures bool // whether a step has a placeholder such as {re.1}
 
 	when *condition.Condition // of a route, in a chain without steps

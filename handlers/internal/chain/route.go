@@ -10,6 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -38,11 +40,11 @@ func (s *Set) TryCondition(when string) (warnings []string, _ error) {
 }
 
 // Holds evaluates the condition of a route. It sets no placeholder, because the route may be a candidate's.
-func (s *Set) Holds(when *gateway.Chain, r *http.Request, as gateway.Reading) (bool, error) {
+func (s *Set) Holds(when *gateway.Chain, r *http.Request, as router.Reading) (bool, error) {
 	c := s.acquire(when)
 	defer s.release(c)
 	if c.err != nil {
-		return false, &gateway.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
+		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
 	if c.guarded { // a cache in front of the gateway cannot tell which route another request gets
 		request.StateOf(r).Guards++
@@ -64,7 +66,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, as gateway.Reading) (b
 		return ""
 	})
 	if errors.Is(err, condition.ErrUnset) {
-		err = &gateway.StatusError{Status: http.StatusBadRequest, Err: err}
+		err = &httpmsg.StatusError{Status: http.StatusBadRequest, Err: err}
 	}
 	return holds, err
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
 // run is one request on its way through a chain.
@@ -41,7 +42,7 @@ func (s *Set) Serve(chain *gateway.Chain, m gateway.Match, w http.ResponseWriter
 	c := s.acquire(chain)
 	defer s.release(c)
 	if c.err != nil {
-		return &gateway.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
+		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
 	state := request.StateOf(r)
 	if c.guarded {
@@ -110,7 +111,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		}
 		next := &l.links[st.next]
 		if st.handler == nil {
-			return l.chain.Source.Scripts[st.index].Serve(w, r, l.chain.Match, request.ClientIP(r), &state.Trace, func(w http.ResponseWriter, r *http.Request) error {
+			return l.chain.Source.Scripts[st.index].Serve(w, r, l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace), func(w http.ResponseWriter, r *http.Request) error {
 				return request.WithStatus(next.ServeHTTP(w, r))
 			})
 		}
@@ -178,8 +179,8 @@ func (st step) applies(r *http.Request) (bool, error) {
 
 // checkSkipped rejects a request that avoids the condition of a guard only through the spelling of its path.
 func (st step) checkSkipped(chain *request.Chain, r *http.Request) error {
-	return chain.Match.CheckSkipped(st.index, r.URL, func(u *url.URL) bool {
-		matches, err := st.when.MatchURL(r, u, func(name string) string { return chain.Params.ParamIn(chain.Match, u.Path, name) })
+	return chain.Match.Routing.CheckSkipped(st.index, r.URL, func(u *url.URL) bool {
+		matches, err := st.when.MatchURL(r, u, func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) })
 		return matches || err != nil
 	})
 }

@@ -18,7 +18,7 @@ import (
 	"cel.dev/cel-go/common/types"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -143,7 +143,7 @@ func (c *Condition) LiveInput() string { return c.liveInput }
 
 // Match evaluates the condition. A WebSocket is a GET in every version of HTTP.
 func (c *Condition) Match(r *http.Request) (bool, error) {
-	if hook.Connects(r) {
+	if httpmsg.Connects(r) {
 		r = r.WithContext(r.Context())
 		r.Method = http.MethodGet
 	}

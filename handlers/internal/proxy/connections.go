@@ -15,7 +15,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/http1"
 )
 
@@ -39,7 +39,7 @@ type transports struct {
 	dnsRefresh time.Duration
 
 	mu    sync.RWMutex
-	byKey map[gateway.TransportKey]*connPool
+	byKey map[upstream.TransportKey]*connPool
 }
 
 // connPool holds the connections for one transport key. Requests that http1 does not support use fallback.
@@ -55,11 +55,11 @@ func (c *connPool) close() {
 }
 
 func newTransports(ctx caddy.Context, guard egress.Guard) *transports {
-	return &transports{ctx: ctx, guard: guard, dnsRefresh: dnsRefresh, byKey: map[gateway.TransportKey]*connPool{}}
+	return &transports{ctx: ctx, guard: guard, dnsRefresh: dnsRefresh, byKey: map[upstream.TransportKey]*connPool{}}
 }
 
 // get returns the pool for key, and creates it on first use.
-func (t *transports) get(key gateway.TransportKey) (*connPool, error) {
+func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 	t.mu.RLock()
 	rt := t.byKey[key]
 	t.mu.RUnlock()
@@ -86,7 +86,7 @@ func (t *transports) get(key gateway.TransportKey) (*connPool, error) {
 }
 
 // renew makes later requests use a new pool. The old connections close when their requests end.
-func (t *transports) renew(key gateway.TransportKey, old *connPool, cancel context.CancelFunc) {
+func (t *transports) renew(key upstream.TransportKey, old *connPool, cancel context.CancelFunc) {
 	t.mu.Lock()
 	delete(t.byKey, key)
 	t.mu.Unlock()
@@ -108,7 +108,7 @@ func (t *transports) close() {
 }
 
 // newConnPool creates the pool for key. Settings in base take precedence.
-func newConnPool(ctx caddy.Context, base json.RawMessage, key gateway.TransportKey, guard egress.Guard) (*connPool, error) {
+func newConnPool(ctx caddy.Context, base json.RawMessage, key upstream.TransportKey, guard egress.Guard) (*connPool, error) {
 	off := false
 	rt := &reverseproxy.HTTPTransport{
 		DialTimeout: caddy.Duration(cmp.Or(key.ConnectTimeout, connectTimeout)),

@@ -17,7 +17,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // portGuard forbids one port.
@@ -57,7 +57,7 @@ func newTestTransports(t *testing.T, h http.HandlerFunc) (_ *transports, url str
 }
 
 // get sends a request through the pool for key and returns the response body.
-func get(ctx context.Context, conns *transports, key gateway.TransportKey, url string) (string, error) {
+func get(ctx context.Context, conns *transports, key upstream.TransportKey, url string) (string, error) {
 	rt, err := conns.get(key)
 	if err != nil {
 		return "", err
@@ -86,7 +86,7 @@ func TestConnectionsAreRenewed(t *testing.T) {
 		_, _ = io.WriteString(w, r.RemoteAddr)
 	})
 	conns.dnsRefresh = 10 * time.Millisecond
-	named := gateway.TransportKey{Named: true}
+	named := upstream.TransportKey{Named: true}
 	slow := make(chan error, 1)
 	go func() {
 		_, err := get(t.Context(), conns, named, url+"/slow")
@@ -106,7 +106,7 @@ func TestConnectionsAreRenewed(t *testing.T) {
 	}
 	before := dialled()
 	for range 3 { // connections to an IP address are not renewed
-		if _, err := get(t.Context(), conns, gateway.TransportKey{}, url); err != nil {
+		if _, err := get(t.Context(), conns, upstream.TransportKey{}, url); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -128,7 +128,7 @@ func TestIdleConnectionsAreKept(t *testing.T) {
 		var clients sync.WaitGroup
 		for range many {
 			clients.Go(func() {
-				if _, err := get(t.Context(), conns, gateway.TransportKey{}, url); err != nil {
+				if _, err := get(t.Context(), conns, upstream.TransportKey{}, url); err != nil {
 					t.Error(err)
 				}
 			})

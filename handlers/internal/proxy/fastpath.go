@@ -19,7 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // fastPath proxies simple requests like Caddy's reverse proxy, but skips the setup that only other requests need.
@@ -97,7 +97,7 @@ func asksForRetry(err error) bool {
 type fastRequest struct {
 	*fastPath
 	through      *transports
-	x            *gateway.Exchange
+	x            *upstream.Exchange
 	w            http.ResponseWriter
 	out          http.Request // with the header for the upstream
 	body         requestBody
@@ -106,7 +106,7 @@ type fastRequest struct {
 
 // begin prepares r to be sent through t.
 func (f *fastPath) begin(t *transports, w http.ResponseWriter, r *http.Request) *fastRequest {
-	c := &fastRequest{fastPath: f, through: t, x: gateway.ExchangeFrom(r.Context()), w: w, out: *r}
+	c := &fastRequest{fastPath: f, through: t, x: upstream.ExchangeFrom(r.Context()), w: w, out: *r}
 	c.placeholders = &proxyPlaceholders{began: time.Now()}
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.DeleteByPrefix(proxyPrefix) // left by an earlier reverse proxy

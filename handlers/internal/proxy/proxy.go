@@ -17,7 +17,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -68,7 +68,7 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 
 // Forward implements [gateway.Forwarder].
 func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
-	service := gateway.ExchangeFrom(r.Context()).Proxied()
+	service := upstream.ExchangeFrom(r.Context()).Proxied()
 	if service == nil {
 		if p.fastPath.accepts(r) {
 			return p.fastPath.forward(w, r)
@@ -103,7 +103,7 @@ func (p *Proxy) Close() {
 
 // Keep implements [gateway.Proxies]. It does nothing after Close, which also follows a configuration that failed to
 // start.
-func (p *Proxy) Keep(services []*gateway.Proxied) {
+func (p *Proxy) Keep(services []*upstream.Proxied) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.closed {
@@ -112,7 +112,7 @@ func (p *Proxy) Keep(services []*gateway.Proxied) {
 }
 
 // keep creates the missing proxies and retires the unused ones. The caller holds mu.
-func (p *Proxy) keep(services []*gateway.Proxied) {
+func (p *Proxy) keep(services []*upstream.Proxied) {
 	keep := make(map[[sha256.Size]byte]bool, len(services))
 	for _, service := range services {
 		keep[service.Key] = true
@@ -135,7 +135,7 @@ func (p *Proxy) keep(services []*gateway.Proxied) {
 }
 
 // Try implements [gateway.Proxies]. It opens no connection.
-func (p *Proxy) Try(service *gateway.Proxied) error {
+func (p *Proxy) Try(service *upstream.Proxied) error {
 	for _, target := range service.Targets {
 		var base struct {
 			Transport json.RawMessage `json:"transport"`
@@ -150,7 +150,7 @@ func (p *Proxy) Try(service *gateway.Proxied) error {
 			return resource.Invalid("proxy.transport", "", "is invalid: %s", err)
 		}
 	}
-	s, err := newServiceProxy(p.ctx, p.transports.guard, &gateway.Proxied{Service: service.Service})
+	s, err := newServiceProxy(p.ctx, p.transports.guard, &upstream.Proxied{Service: service.Service})
 	if err != nil {
 		return resource.Invalid("proxy", "", "is invalid: %s", err)
 	}
@@ -164,12 +164,12 @@ func (p *Proxy) Try(service *gateway.Proxied) error {
 }
 
 // Health implements [gateway.Proxies].
-func (p *Proxy) Health(service *gateway.Proxied) (gateway.Health, error) {
+func (p *Proxy) Health(service *upstream.Proxied) (upstream.Health, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.services[service.Key]
 	if s == nil {
-		return gateway.Health{}, fmt.Errorf("%s has no proxy", service.Service.Key())
+		return upstream.Health{}, fmt.Errorf("%s has no proxy", service.Service.Key())
 	}
 	return s.health(), nil
 }
@@ -179,7 +179,7 @@ type exchangeUpstream struct{}
 
 // GetUpstreams implements [reverseproxy.UpstreamSource].
 func (exchangeUpstream) GetUpstreams(r *http.Request) ([]*reverseproxy.Upstream, error) {
-	t := gateway.ExchangeFrom(r.Context()).Next(r.Context())
+	t := upstream.ExchangeFrom(r.Context()).Next(r.Context())
 	return []*reverseproxy.Upstream{{Dial: t.Dial}}, nil
 }
 
@@ -198,8 +198,8 @@ type matchNone struct{}
 func (matchNone) MatchWithError(*http.Request) (bool, error) { return false, nil }
 
 var (
-	_ gateway.Forwarder                 = (*Proxy)(nil)
-	_ gateway.Proxies                   = (*Proxy)(nil)
+	_ upstream.Forwarder                = (*Proxy)(nil)
+	_ upstream.Proxies                  = (*Proxy)(nil)
 	_ reverseproxy.UpstreamSource       = exchangeUpstream{}
 	_ reverseproxy.Selector             = selectFirst{}
 	_ caddyhttp.RequestMatcherWithError = matchNone{}

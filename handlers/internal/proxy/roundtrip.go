@@ -10,12 +10,12 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // RoundTrip implements [http.RoundTripper].
 func (t *transports) RoundTrip(req *http.Request) (*http.Response, error) {
-	x := gateway.ExchangeFrom(req.Context())
+	x := upstream.ExchangeFrom(req.Context())
 	if x == nil {
 		return t.sendHealthCheck(req)
 	}
@@ -23,7 +23,7 @@ func (t *transports) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // send makes one attempt with ctx. It retains only the body and header of req.
-func (t *transports) send(ctx context.Context, x *gateway.Exchange, req *http.Request) (*http.Response, error) {
+func (t *transports) send(ctx context.Context, x *upstream.Exchange, req *http.Request) (*http.Response, error) {
 	var retry bool
 	res, err := x.Intercept()
 	if res == nil && err == nil {
@@ -37,7 +37,7 @@ func (t *transports) send(ctx context.Context, x *gateway.Exchange, req *http.Re
 			res.Request = out // without the credential
 		}
 		_, dialFailed := errors.AsType[reverseproxy.DialError](err)
-		retry, err = x.Result(req, res, err, dialFailed)
+		retry, err = x.EndAttempt(req, res, err, dialFailed)
 	}
 	switch {
 	case err == nil:
@@ -69,7 +69,7 @@ func (t *transports) sendHealthCheck(req *http.Request) (*http.Response, error) 
 	if target == nil {
 		return nil, fmt.Errorf("%s is not an upstream of the service", di.Address)
 	}
-	var credentials *gateway.Credentials
+	var credentials *upstream.Credentials
 	own := req.URL.Host == target.Dial
 	if own || req.Response == nil {
 		// Without them the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the upstream.

@@ -11,14 +11,14 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // scripted is a [Proxy] for requests that scripts make, which Caddy has not prepared.
 type scripted struct{ *Proxy }
 
 // Scripted returns the forwarder for requests that scripts make.
-func (p *Proxy) Scripted() gateway.Forwarder { return scripted{p} }
+func (p *Proxy) Scripted() upstream.Forwarder { return scripted{p} }
 
 // localAddr is the remote address of a request from this process. As for a Unix socket, X-Forwarded-For omits it.
 const localAddr = "@"
@@ -49,7 +49,7 @@ func (s scripted) CanSend(r *http.Request) bool {
 
 // Send implements [gateway.Sender] with the fast path.
 func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
-	f, x := s.fastPath, gateway.ExchangeFrom(r.Context())
+	f, x := s.fastPath, upstream.ExchangeFrom(r.Context())
 	r = prepare(nil, r)
 	r.Header, r.Body = UpstreamHeader(r), nil
 	for {
@@ -97,4 +97,4 @@ func (b *countedBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-var _ gateway.Sender = scripted{}
+var _ upstream.Sender = scripted{}

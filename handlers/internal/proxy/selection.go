@@ -7,23 +7,23 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // Select implements [reverseproxy.Selector]. The service's selection policy chooses among the upstreams that the
 // exchange prefers. The pool is in the order of the service's targets.
 func (s *serviceProxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
-	x := gateway.ExchangeFrom(r.Context())
+	x := upstream.ExchangeFrom(r.Context())
 	if t := x.Unbalanced(r.Context()); t != nil {
 		return &reverseproxy.Upstream{Dial: t.Dial, Host: new(reverseproxy.Host)}
 	}
-	t := x.Select(r.Context(), func(eligible []*gateway.Target) *gateway.Target {
+	t := x.Select(r.Context(), func(eligible []*upstream.Target) *upstream.Target {
 		var chosen int
 		if x.Scripted() { // health checks and request limits still apply
-			chosen = slices.IndexFunc(eligible, func(t *gateway.Target) bool { return pool[t.Index].Available() })
+			chosen = slices.IndexFunc(eligible, func(t *upstream.Target) bool { return pool[t.Index].Available() })
 		} else {
 			up := s.policy.Select(only(pool, eligible), r, w)
-			chosen = slices.IndexFunc(eligible, func(t *gateway.Target) bool { return pool[t.Index] == up })
+			chosen = slices.IndexFunc(eligible, func(t *upstream.Target) bool { return pool[t.Index] == up })
 		}
 		if chosen < 0 {
 			return nil
@@ -38,7 +38,7 @@ func (s *serviceProxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w
 
 // only returns a pool in which no other upstreams than the eligible ones are available. They keep their places, which
 // weights refer to.
-func only(pool reverseproxy.UpstreamPool, eligible []*gateway.Target) reverseproxy.UpstreamPool {
+func only(pool reverseproxy.UpstreamPool, eligible []*upstream.Target) reverseproxy.UpstreamPool {
 	if len(eligible) == len(pool) {
 		return pool
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // serviceProxy is Caddy's reverse proxy for one service with a `proxy` object. That object selects the upstream of
@@ -25,8 +25,8 @@ import (
 type serviceProxy struct {
 	handler    *reverseproxy.Handler
 	policy     reverseproxy.Selector
-	targets    map[*reverseproxy.Upstream]*gateway.Target
-	overrides  gateway.Overrides
+	targets    map[*reverseproxy.Upstream]*upstream.Target
+	overrides  upstream.Overrides
 	transports *transports
 	fast       bool                       // the fast path supports all options
 	passive    *caddycompat.PassiveChecks // for the fast path; nil if failures are not counted
@@ -35,8 +35,8 @@ type serviceProxy struct {
 
 // newServiceProxy creates the proxy of a service. The proxy and its health checks run until it is retired, even if
 // ctx ends: requests may outlive their configuration.
-func newServiceProxy(ctx caddy.Context, guard egress.Guard, p *gateway.Proxied) (*serviceProxy, error) {
-	s := &serviceProxy{handler: new(reverseproxy.Handler), targets: map[*reverseproxy.Upstream]*gateway.Target{}}
+func newServiceProxy(ctx caddy.Context, guard egress.Guard, p *upstream.Proxied) (*serviceProxy, error) {
+	s := &serviceProxy{handler: new(reverseproxy.Handler), targets: map[*reverseproxy.Upstream]*upstream.Target{}}
 	if err := s.decode(p.Service.Proxy); err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (s *serviceProxy) decode(data json.RawMessage) error {
 	if lb := s.handler.LoadBalancing; lb.SelectionPolicyRaw == nil {
 		lb.SelectionPolicyRaw = json.RawMessage(`{"policy":"round_robin"}`)
 	}
-	s.overrides = gateway.Overrides{
+	s.overrides = upstream.Overrides{
 		Retries: given.LoadBalancing.Retries != nil || given.LoadBalancing.TryDuration != nil,
 		Timeout: given.Transport.ResponseHeaderTimeout != nil,
 		Host:    s.handler.Headers != nil && setsHeader(s.handler.Headers.Request, "Host"),
@@ -133,7 +133,7 @@ func setsHeader(ops *headers.HeaderOps, name string) bool {
 func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request) error {
 	ref := s.acquire()
 	defer ref.release()
-	gateway.ExchangeFrom(r.Context()).Override(s.overrides)
+	upstream.ExchangeFrom(r.Context()).Override(s.overrides)
 	r = r.WithContext(context.WithValue(r.Context(), refKey{}, ref))
 	if s.fast && f.accepts(r) && s.fastPathRetries(r) {
 		return request.WithStatus(s.forward(f, w, r))
@@ -143,7 +143,7 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 
 // healthCheckTarget returns the target of a health check. A check on another port uses the transport of the upstream
 // on the same host.
-func (s *serviceProxy) healthCheckTarget(di reverseproxy.DialInfo) *gateway.Target {
+func (s *serviceProxy) healthCheckTarget(di reverseproxy.DialInfo) *upstream.Target {
 	if t := s.targets[di.Upstream]; t != nil {
 		return t
 	}
@@ -156,8 +156,8 @@ func (s *serviceProxy) healthCheckTarget(di reverseproxy.DialInfo) *gateway.Targ
 }
 
 // health returns the results of the health checks.
-func (s *serviceProxy) health() gateway.Health {
-	var h gateway.Health
+func (s *serviceProxy) health() upstream.Health {
+	var h upstream.Health
 	if checks := s.handler.HealthChecks; checks != nil {
 		if checks.Active != nil {
 			h.Checks = append(h.Checks, "active")
@@ -167,7 +167,7 @@ func (s *serviceProxy) health() gateway.Health {
 		}
 	}
 	for _, up := range s.handler.Upstreams {
-		h.Upstreams = append(h.Upstreams, gateway.UpstreamHealth{Address: up.Dial, Healthy: up.Healthy(), Fails: up.Fails()})
+		h.Upstreams = append(h.Upstreams, upstream.TargetHealth{Address: up.Dial, Healthy: up.Healthy(), Fails: up.Fails()})
 	}
 	return h
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
@@ -12,7 +13,7 @@ import (
 type Chain struct {
 	Source *gateway.Chain
 	Match  gateway.Match
-	Params *gateway.ParamReader
+	Params *router.ParamReader
 	// Errors may be nil.
 	Errors interface{ Formatted(*http.Request) bool }
 }

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -24,7 +24,7 @@ func Debugging(log *zap.Logger) bool { return log.Core().Enabled(zap.DebugLevel)
 // HandlerError converts a gateway error to a Caddy error. The response has an empty body unless the site has
 // handle_errors routes.
 func HandlerError(w http.ResponseWriter, err error, debug bool) error {
-	se, ok := errors.AsType[*gateway.StatusError](err)
+	se, ok := errors.AsType[*httpmsg.StatusError](err)
 	if !ok {
 		return err
 	}
@@ -34,7 +34,7 @@ func HandlerError(w http.ResponseWriter, err error, debug bool) error {
 
 // SetErrorHeaders sets the response headers that belong to a gateway error.
 func SetErrorHeaders(h http.Header, err error, debug bool) {
-	se, ok := errors.AsType[*gateway.StatusError](err)
+	se, ok := errors.AsType[*httpmsg.StatusError](err)
 	if !ok {
 		return
 	}
@@ -56,7 +56,7 @@ func SetErrorHeaders(h http.Header, err error, debug bool) {
 // LogError logs an error that Caddy does not get, at the level that Caddy would use.
 func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	status, level := StatusOf(err), zap.DebugLevel
-	se, ok := errors.AsType[*gateway.StatusError](err)
+	se, ok := errors.AsType[*httpmsg.StatusError](err)
 	if ok {
 		err = se.Err
 	}
@@ -74,7 +74,7 @@ func LogOfflineError(log *zap.Logger, err error) {
 		return // the module's logger has it
 	}
 	status := StatusOf(err)
-	if se, ok := errors.AsType[*gateway.StatusError](err); ok {
+	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		err = se.Err
 	}
 	reason := Reason(err)
@@ -89,7 +89,7 @@ func LogOfflineError(log *zap.Logger, err error) {
 
 // LogHandledError logs a 5xx error on a server with handle_errors routes, where Caddy logs it only at level DEBUG.
 func LogHandledError(log *zap.Logger, r *http.Request, state *State, err error) {
-	se, ok := errors.AsType[*gateway.StatusError](err)
+	se, ok := errors.AsType[*httpmsg.StatusError](err)
 	if !ok || se.Logged || se.Status < http.StatusInternalServerError {
 		return
 	}
@@ -105,14 +105,14 @@ func WithStatus(err error) error {
 	if err == nil {
 		return nil
 	}
-	if _, ok := errors.AsType[*gateway.StatusError](err); ok {
+	if _, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		return err
 	}
 	status := http.StatusInternalServerError
 	if he, ok := errors.AsType[caddyhttp.HandlerError](err); ok && he.StatusCode != 0 {
 		status = he.StatusCode
 	}
-	return &gateway.StatusError{Status: status, Err: nextError{err}}
+	return &httpmsg.StatusError{Status: status, Err: nextError{err}}
 }
 
 // nextError presents the error of another handler to scripts. Caddy unwraps the original.
@@ -138,7 +138,7 @@ func StatusOf(err error) int {
 	if he, ok := errors.AsType[caddyhttp.HandlerError](err); ok && he.StatusCode != 0 {
 		return he.StatusCode
 	}
-	if se, ok := errors.AsType[*gateway.StatusError](err); ok {
+	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		return se.Status
 	}
 	return http.StatusInternalServerError

@@ -30,7 +30,7 @@ func inherit(r, client *http.Request) {
 	state := StateOf(r)
 	*state = *StateOf(client)
 	state.State, state.fields = state.State.Clone(), state.fields.clone()
-	state.State.Steps, state.Answered, state.Proxy = slices.Clone(state.State.Steps), nil, nil
+	state.State.Steps, state.OnResult, state.Proxy = slices.Clone(state.State.Steps), nil, nil
 }
 
 // inheritedPlaceholders looks up the placeholders that handlers have defined, which a replacer cannot list. Some, such

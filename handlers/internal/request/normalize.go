@@ -7,7 +7,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
@@ -21,7 +21,7 @@ func Normalize(r *http.Request) {
 // setUpgrade adds the Upgrade header of HTTP/1.1 to a WebSocket request over HTTP/2 or HTTP/3, for conditions and
 // modules that check it.
 func setUpgrade(r *http.Request) {
-	if hook.Connects(r) {
+	if httpmsg.Connects(r) {
 		r.Header.Set("Upgrade", "websocket")
 	}
 }

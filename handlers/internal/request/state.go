@@ -163,7 +163,7 @@ func (s *State) placeholder(key string) (any, bool) {
 		return s.User.Placeholder(name)
 	}
 	if name, ok := ParamName(key); ok && s.Chain != nil {
-		return ParamValue(s.Chain.Params.Param(s.Chain.Match, name)), true
+		return ParamValue(s.Chain.Params.Param(s.Chain.Match.Routing, name)), true
 	}
 	if s.Proxy != nil {
 		return s.Proxy.Placeholder(key)

@@ -45,7 +45,7 @@ func newRecording(r *http.Request, state *request.State, index uint64) *recordin
 	if vars, ok := r.Context().Value(caddyhttp.VarsCtxKey).(map[string]any); ok {
 		rec.vars = maps.Clone(vars)
 	}
-	state.Answered = rec.recordResponse
+	state.OnResult = rec.recordResponse
 	return rec
 }
 

@@ -19,11 +19,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // outcome is the result of replaying a request against one table: the upstream request and the client's response.
 type outcome struct {
-	gateway.Names
+	telemetry.Names
 	status    int
 	policy    string // the policy that responded
 	reason    string // why the request was rejected
@@ -67,7 +69,7 @@ const (
 type replayer struct {
 	rehearser *gateway.Rehearser
 	policies  *chain.Set
-	candidate *gateway.Trial
+	candidate *gateway.Candidate
 }
 
 // run serves a recorded request with a match of the live table if baseline is nil, and else of the candidate's. The
@@ -81,7 +83,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
-	var table *gateway.Trial
+	var table *gateway.Candidate
 	if baseline != nil {
 		result.view, table = rp.candidate.Overlay.View(change.InReplay), rp.candidate
 	}
@@ -186,7 +188,7 @@ type replayProxy struct {
 
 // Forward implements [gateway.Forwarder].
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
-	x := gateway.ExchangeFrom(r.Context())
+	x := upstream.ExchangeFrom(r.Context())
 	x.FromFirst()
 	p.outcome.upstream = strings.Join(x.Upstreams(), ", ")
 	attempt := r.WithContext(r.Context())
@@ -203,7 +205,7 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	}
 	stop := func() error {
 		p.outcome.stopped, p.outcome.response = true, newResponseRecorder(w.Header()).parts()
-		_, err := x.Result(out, nil, errStopped, false)
+		_, err := x.EndAttempt(out, nil, errStopped, false)
 		return err
 	}
 	if p.baseline != nil && (p.baseline.upstream != p.outcome.upstream || !maps.Equal(p.baseline.sent, p.outcome.sent)) {
@@ -217,7 +219,7 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 		p.run.Undecided("a changed module reads responses, and this one has no body, is partial, or has an unsupported encoding")
 		return stop()
 	}
-	if _, err := x.Result(out, res, failure, false); err != nil {
+	if _, err := x.EndAttempt(out, res, failure, false); err != nil {
 		return err
 	}
 	if body, raw := res.Body.(*replayBody); raw && !body.complete {
@@ -226,4 +228,4 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	return proxy.WriteResponse(w, res)
 }
 
-var _ gateway.Forwarder = (*replayProxy)(nil)
+var _ upstream.Forwarder = (*replayProxy)(nil)

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
 // Env is what canaries and rehearsals need from the running configuration.
@@ -29,7 +30,7 @@ type MatchResult struct {
 
 // Request tracks a request that a candidate may affect.
 type Request struct {
-	candidate  *gateway.Trial
+	candidate  *gateway.Candidate
 	env        Env
 	live, next MatchResult
 	// view records the changes that the request uses. It decides whether the request is affected, unless rerouted is
@@ -43,9 +44,9 @@ type Request struct {
 
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
 // clients of a canary. The Request is nil if the candidate cannot affect r; otherwise r gets a new context.
-func Begin(env Env, cand *gateway.Trial, namespace string, r *http.Request, state *request.State, live MatchResult) (MatchResult, *Request) {
+func Begin(env Env, cand *gateway.Candidate, namespace string, r *http.Request, state *request.State, live MatchResult) (MatchResult, *Request) {
 	var next MatchResult
-	next.Match, next.Err = env.Gateway.MatchTried(cand, namespace, r)
+	next.Match, next.Err = env.Gateway.MatchCandidate(cand, namespace, r)
 	if cand.Record.Mode == candidate.Canary {
 		state.Canary = cand.Record.ID
 	}
@@ -133,7 +134,7 @@ func (req *Request) End(status int, truncated bool, state *request.State) {
 		tally.Untouched()
 	case req.candidate.Record.Mode == candidate.Canary:
 		tally.Touched()
-		tally.Served(req.open.InCanary, status, status >= http.StatusInternalServerError || status == gateway.StatusClientClosed || truncated || state.State.Failure != nil)
+		tally.Served(req.open.InCanary, status, status >= http.StatusInternalServerError || status == httpmsg.StatusClientClosed || truncated || state.State.Failure != nil)
 	case req.upgrade:
 		req.countUpgrade()
 	case req.rehearse(status, state):
@@ -147,7 +148,7 @@ func (req *Request) End(status int, truncated bool, state *request.State) {
 // rehearse queues the replay, and reports whether it has.
 func (req *Request) rehearse(status int, live *request.State) bool {
 	tally, id := req.candidate.Tally, req.candidate.Record.ID
-	if tally.Touched(); req.recording == nil || req.env.Gateway.Table().Trial(id) == nil {
+	if tally.Touched(); req.recording == nil || req.env.Gateway.Table().Candidate(id) == nil {
 		return false
 	}
 	if extra := live.PeekExtra(); extra != nil {

@@ -20,7 +20,7 @@ import (
 func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	engine := func() *gateway.Gateway { return gateway.New(js.Options{}, gateway.Options{Logger: zap.NewNop()}) }
 	env := Env{Gateway: engine(), Chains: chain.NewSet(caddy.Context{}, policy.SiteEnv), Queue: new(Queue)}
-	env.Gateway.Dry = engine
+	env.Gateway.NewReplayGateway = engine
 	if _, err := env.Gateway.Load(changetest.New(t).DB()); err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	if len(queue.states) > 0 {
 		t.Error("the state outlives the rehearsal")
 	}
-	late := &Request{env: env, candidate: &gateway.Trial{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()}}
+	late := &Request{env: env, candidate: &gateway.Candidate{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()}}
 	late.rerouted, late.recording = true, new(recording)
 	late.candidate.Tally.Open(&late.open)
 	late.End(http.StatusOK, false, new(request.State))

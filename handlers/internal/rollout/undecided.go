@@ -7,6 +7,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -33,7 +34,7 @@ func (c *comparison) whyUndecided(live, next *outcome) string {
 // reproduced reports whether the replay of the live table explains the status that the client got.
 func (c *comparison) reproduced(status int, cached bool) bool {
 	switch c.status {
-	case status, gateway.StatusClientClosed:
+	case status, httpmsg.StatusClientClosed:
 		return true
 	case http.StatusNotModified, http.StatusPartialContent, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable:
 		return cached // it derives these from a complete response
@@ -69,7 +70,7 @@ func sameCaching(a, b gateway.Match) bool {
 
 // steps returns the selected steps of a match, or nil.
 func steps(m gateway.Match, selected func(resource.Step) bool) []resource.Step {
-	if m.Plan == nil || m.Chain() == nil {
+	if m.Route == nil || m.Chain() == nil {
 		return nil
 	}
 	return slices.Collect(func(yield func(resource.Step) bool) {

@@ -10,7 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -63,7 +63,7 @@ type watchedWriter struct {
 
 // WriteHeader implements [http.ResponseWriter].
 func (w *watchedWriter) WriteHeader(status int) {
-	if revoked := w.revoked.Load(); revoked != nil && status == gateway.StatusClientClosed {
+	if revoked := w.revoked.Load(); revoked != nil && status == httpmsg.StatusClientClosed {
 		status = request.StatusOf(w.policy.reject(w, *revoked))
 	}
 	w.ResponseWriter.WriteHeader(status)

@@ -179,8 +179,8 @@ func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 }
 
 // observe copies a request that is about to be proxied.
-func (m *Mirror) observe(x *gateway.Exchange, r *http.Request) (done func()) {
-	to, err := x.To(r.Context(), m.Service)
+func (m *Mirror) observe(copier gateway.Copier, r *http.Request) (done func()) {
+	to, err := copier(r.Context(), m.Service)
 	if err != nil {
 		m.logger.Debug("mirrored request failed", zap.Error(err))
 		request.StateOf(r).Stats.Count(requestsCounter, "failed")

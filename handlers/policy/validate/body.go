@@ -15,7 +15,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -94,7 +94,7 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 // checkBody validates the body and restores it. It rejects bodies that the upstream could parse differently. A zero
 // status means 400.
 func (v *Validate) checkBody(r *http.Request) (status int, violations []violation, _ error) {
-	if hook.Connects(r) {
+	if httpmsg.Connects(r) {
 		return 0, nil, nil
 	}
 	media, params, valid := mediaTypeOf(r.Header)

@@ -1,0 +1,166 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Candidate is a stored candidate on this node: a second table, which shares everything unchanged with the live one.
+type Candidate struct {
+	Record *candidate.Record
+	// Problem is why it has no table, or nil.
+	Problem error
+	// Outdated reports whether the problem is that its resources have changed, which is permanent.
+	Outdated bool
+	// Tally counts its requests, and survives the replacement of tables.
+	Tally *candidate.Tally
+	// Overlay has its changes of the resources that are not in tables.
+	Overlay *change.Overlay
+
+	db    *state.DB
+	table *Table // nil unless it runs
+}
+
+// tableCandidates are the candidates of a table.
+type tableCandidates struct {
+	all     []*Candidate          // the oldest first
+	running map[string]*Candidate // by namespace, or "" for all
+}
+
+// Candidates returns the candidates, the oldest first. The table can be nil.
+func (t *Table) Candidates() []*Candidate {
+	if t == nil || t.candidates == nil {
+		return nil
+	}
+	return t.candidates.all
+}
+
+// Candidate returns the candidate with an ID, or nil.
+func (t *Table) Candidate(id string) *Candidate {
+	for _, cand := range t.Candidates() {
+		if cand.Record.ID == id {
+			return cand
+		}
+	}
+	return nil
+}
+
+// CandidateFor returns the running candidate that can affect a request, or nil. ns is as for [Gateway.MatchIn].
+func (g *Gateway) CandidateFor(t *Table, ns string, r *http.Request) *Candidate {
+	if t.candidates == nil || len(t.candidates.running) == 0 {
+		return nil
+	}
+	cand := t.candidates.running[""]
+	if cand == nil {
+		if n := g.NamespaceFor(t, ns, r); n != nil {
+			cand = t.candidates.running[n.Resource.Name]
+		}
+	}
+	if cand == nil || cand.Tally.Stopped() {
+		return nil
+	}
+	return cand
+}
+
+// NamespaceFor returns the namespace of a request, or nil.
+func (g *Gateway) NamespaceFor(t *Table, ns string, r *http.Request) *Namespace {
+	if ns != "" {
+		return t.Namespaces[ns]
+	}
+	return t.NamespaceOf(resource.CanonicalHost(r.Host), !g.options.Load().NoDefault)
+}
+
+// Runs reports whether the candidate, which may be nil, gets requests.
+func (t *Candidate) Runs() bool { return t != nil && t.table != nil }
+
+// Applied returns the index of the store.
+func (t *Candidate) Applied() uint64 { return t.db.Applied() }
+
+// MatchCandidate is [Gateway.MatchIn] for the candidate's table.
+func (g *Gateway) MatchCandidate(t *Candidate, ns string, r *http.Request) (Match, error) {
+	return g.MatchIn(t.table, ns, r)
+}
+
+// SameMatch reports whether two tables treat a request alike, as far as matching decides that.
+func SameMatch(a Match, aErr error, b Match, bErr error) bool {
+	return a.Route == b.Route && sameRejection(statusOf(aErr), statusOf(bErr)) && sameRejection(a.Routing.Rejection, b.Routing.Rejection) &&
+		(aErr == nil || a.ErrorFormat() == b.ErrorFormat())
+}
+
+// ErrorFormat is equal for matches whose errors become the same responses.
+func (m Match) ErrorFormat() string {
+	switch cors, ok := m.JSONErrors(); {
+	case !ok:
+		return ""
+	case cors != nil:
+		return resource.ErrorsJSON + string(cors.Key[:])
+	}
+	return resource.ErrorsJSON
+}
+
+// statusOf returns the error of a match, which may be nil.
+func statusOf(err error) *httpmsg.StatusError {
+	status, _ := errors.AsType[*httpmsg.StatusError](err)
+	return status
+}
+
+func sameRejection(a, b *httpmsg.StatusError) bool {
+	return a == b || a != nil && b != nil && a.Status == b.Status && slices.Equal(a.Allow, b.Allow)
+}
+
+// MayReach reports whether the policies or modules of a route can use a resource that the candidate changes, although
+// the route itself is unchanged.
+func (t *Candidate) MayReach(m Match) bool {
+	p := m.Route
+	if p == nil || p.Chain == nil && p.Bundle == nil {
+		return false
+	}
+	return t.Overlay.ChangesAny(p.Names.Namespace, "secret", "consumer", "key", "service") ||
+		m.RunsScripts() && t.Overlay.ChangesAny("", "collection", "document")
+}
+
+// Resources returns the resources that took part in a request of the candidate's table or the live one. ran reports
+// whether a module's hook has run, and proxied whether the request was sent upstream.
+func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []resource.Key) {
+	p := m.Route
+	if p == nil {
+		return nil
+	}
+	keys = append(keys, p.namespace.Key(), p.Resource.Key())
+	if p.Service != nil && proxied {
+		keys = append(keys, p.Service.Keys()...)
+	}
+	for _, bundle := range p.bundles() {
+		if len(bundle) > 0 && ran(bundle[0].Name) {
+			for _, module := range bundle {
+				keys = append(keys, module.Key())
+			}
+		}
+	}
+	return keys
+}
+
+// Domains returns the domains that match a host in the candidate's table and in the live one.
+func (t *Candidate) Domains(live *Table, host string) (keys []resource.Key) {
+	for _, table := range [...]*Table{live, t.table} {
+		if d := table.Domains.Find(resource.CanonicalHost(host)); d != nil {
+			keys = append(keys, d.Resource.Key())
+		}
+	}
+	return keys
+}
+
+type candidateKey struct{}
+
+// On marks the context of a request that the candidate serves.
+func (t *Candidate) On(ctx context.Context) context.Context {
+	return context.WithValue(ctx, candidateKey{}, t)
+}

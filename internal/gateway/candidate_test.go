@@ -1,0 +1,93 @@
+package gateway
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+func aRoute(name, path string) change.Change {
+	return change.Change{Object: &resource.Route{Name: name, Namespace: "default", Service: "s", Paths: []string{path}, Methods: []string{"GET"}}}
+}
+
+// TestTrial: the table of a candidate has all that is live, as the same objects, but for what the candidate changes.
+func TestTrial(t *testing.T) {
+	g, w := following(t, 3)
+	if len(g.Table().Candidates()) > 0 {
+		t.Fatal("there is a candidate")
+	}
+	c := &candidate.Record{Mode: candidate.Canary}
+	if _, err := w.Try(t.Context(), c, aRoute("r1", "/changed"), aRoute("new", "/new")); err != nil {
+		t.Fatal(err)
+	}
+	plans := func(name string) (live, tried *Route) {
+		t.Helper()
+		table := g.Table()
+		if !table.Candidate(c.ID).Runs() {
+			t.Fatalf("the candidate is not tried: %+v", table.Candidate(c.ID))
+		}
+		return table.Namespaces["default"].Routes[name], table.Candidate(c.ID).table.Namespaces["default"].Routes[name]
+	}
+	if _, err := w.Apply(t.Context(), aRoute("r2", "/later")); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"r0", "r2"} {
+		if live, tried := plans(name); live != tried || live == nil {
+			t.Errorf("%s is not the same", name)
+		}
+	}
+	if live, tried := plans("r1"); live == tried || live.Resource.Paths[0] != "/r1" || tried.Resource.Paths[0] != "/changed" {
+		t.Errorf("r1: %v and %v", live.Resource, tried.Resource)
+	}
+	if live, tried := plans("new"); live != nil || tried == nil {
+		t.Error("the new route is live, or is not tried")
+	}
+	core, logs := observer.New(zap.WarnLevel)
+	g.Configure(Options{Logger: zap.New(core)})
+	for _, path := range []string{"/other", "/another"} {
+		if _, err := w.Apply(t.Context(), aRoute("r1", path)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if logs.Len() != 1 {
+		t.Errorf("it is logged %d times: %v", logs.Len(), logs.All())
+	}
+	if trial := g.Table().Candidate(c.ID); trial.Runs() || trial.Problem == nil || !strings.Contains(trial.Problem.Error(), "r1 has changed") {
+		t.Errorf("it goes on although r1 is another one: %+v", trial)
+	}
+	restarted := newGateway()
+	if _, err := restarted.Load(w.Store.DB()); err != nil || restarted.Table().Candidate(c.ID).Problem == nil {
+		t.Errorf("after a restart: %+v, %v", restarted.Table().Candidate(c.ID), err)
+	}
+	if _, err := w.EndCandidate(t.Context(), c.ID); err != nil {
+		t.Fatal(err)
+	}
+	if g.Table().Candidate(c.ID) != nil {
+		t.Error("it is still there")
+	}
+}
+
+// TestTrialEnds: a rehearsal ends by itself, without a change.
+func TestTrialEnds(t *testing.T) {
+	g, w := following(t, 1)
+	c := &candidate.Record{Mode: candidate.Rehearsal, Ends: time.Now().Add(20 * time.Millisecond)}
+	if _, err := w.Try(t.Context(), c, aRoute("r0", "/changed")); err != nil {
+		t.Fatal(err)
+	}
+	for {
+		g.live.mu.Lock()
+		changed := g.live.changed
+		g.live.mu.Unlock()
+		if trial := g.Table().Candidate(c.ID); trial != nil && !trial.Runs() {
+			return
+		}
+		<-changed
+	}
+}

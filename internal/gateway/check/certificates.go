@@ -1,0 +1,58 @@
+package check
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// checkDates rejects a domain whose chain has an expired certificate. If that is stored already, it only warns: storing
+// the same resource again must not fail because time has passed. It also warns of a certificate that is not valid yet or
+// expires soon.
+func (c *checker) checkDates() {
+	for _, ch := range c.changes {
+		d, ok := ch.Object.(*resource.Domain)
+		if !ok || d.Cert == "" {
+			continue
+		}
+		chain, err := d.Chain()
+		if err != nil {
+			continue // reported by validation
+		}
+		if leaf := chain[0]; c.now.Before(leaf.NotBefore) {
+			c.warn("domain %s: its certificate is not valid before %s", d.Name, leaf.NotBefore.UTC().Format(time.RFC3339))
+		}
+		problem := ""
+		for i, cert := range chain {
+			if c.now.After(cert.NotAfter) {
+				which := ""
+				if i > 0 {
+					which = fmt.Sprintf("certificate %d of the chain, of %s, ", i+1, cert.Subject.CommonName)
+				}
+				problem = which + "expired at " + cert.NotAfter.UTC().Format(time.RFC3339)
+				break
+			}
+		}
+		if problem == "" {
+			if leaf := chain[0]; resource.EndsSoon(leaf, c.now) {
+				c.warn("domain %s: its certificate expires in %d days, at %s", d.Name, int(leaf.NotAfter.Sub(c.now)/(24*time.Hour)), leaf.NotAfter.UTC().Format(time.RFC3339))
+			}
+			continue
+		}
+		before, _, err := state.Load[*resource.Domain](c.db, d.Key())
+		switch {
+		case err != nil:
+			c.errs = append(c.errs, err)
+		case before != nil && before.Cert == d.Cert:
+			c.warn("domain %s: its certificate %s", d.Name, problem)
+		default:
+			field := &resource.FieldError{Field: "cert", Problem: problem}
+			if len(c.changes) > 1 {
+				field = field.In(d.Key())
+			}
+			c.errs = append(c.errs, field)
+		}
+	}
+}

@@ -1,0 +1,130 @@
+// Package check examines a gateway's table without changing it: it checks changes before they are stored, explains how a
+// request is routed, and audits the guards of routes.
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// checks run in this order, which is that of their errors and warnings.
+var checks = []func(*checker){
+	(*checker).tryProxies,
+	(*checker).tryPolicies,
+	(*checker).compileModules,
+	(*checker).compileScheduled,
+	(*checker).compileShared,
+	(*checker).compileRoutes,
+	(*checker).ownWarnings,
+	(*checker).checkConditions,
+	(*checker).checkUsage,
+	(*checker).stepWarnings,
+	(*checker).missingServices,
+	(*checker).detourWarnings,
+	(*checker).exposureWarnings, // needs the programs, and skips a change that has errors
+	(*checker).hostWarnings,
+	(*checker).closingWarnings,
+	(*checker).domainWarnings,
+	(*checker).checkDates,
+}
+
+// Changes checks changes against a gateway.
+type Changes struct{ *gateway.Gateway }
+
+// Check implements [change.Code]. It reports all errors at once.
+func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Change) (warnings []string, err error) {
+	c := &checker{
+		ctx: ctx, db: db, changes: changes, options: g.Options(), engine: g.Scripts.Engine, now: time.Now(),
+		modules: map[resource.Key]*resource.Module{}, routes: map[resource.Key]*resource.Route{}, bad: map[resource.Key]bool{},
+	}
+	if c.table, err = g.CurrentTable(ctx, db); err != nil {
+		return nil, err
+	}
+	if c.table == nil {
+		c.table = &gateway.Table{Domains: router.NoDomains()}
+	}
+	if err := db.View(func(r *state.Reader) (err error) {
+		if err = c.gather(r); err == nil {
+			err = c.gatherRuns(r)
+		}
+		if err == nil {
+			err = c.gatherShared(r)
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	for _, check := range checks {
+		check(c)
+	}
+	return c.warnings, errors.Join(c.errs...)
+}
+
+func (c *checker) warn(format string, args ...any) {
+	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
+}
+
+// reject records the errors of a resource. If several resources change, they name it.
+func (c *checker) reject(key resource.Key, err error) {
+	fields := resource.FieldErrors(err)
+	if err != nil && len(fields) == 0 {
+		c.errs = append(c.errs, err)
+	}
+	for _, fe := range fields {
+		if len(c.changes) > 1 {
+			fe.Sentence, fe.Of = key.String()+": "+fe.Error(), key
+		}
+		c.errs = append(c.errs, fe)
+	}
+}
+
+// rejectCode records the errors of the engine as errors in a field of a resource.
+func (c *checker) rejectCode(key resource.Key, field, prefix string, err error) {
+	found := js.Errors(err)
+	if err != nil && len(found) == 0 { // not about the code, such as a canceled context
+		c.errs = append(c.errs, err)
+	}
+	for _, e := range found {
+		fe := resource.Invalid(field, "", "%s%s", prefix, e.Error())
+		fe.Sentence = field + ": " + fe.Problem
+		c.reject(key, fe)
+	}
+}
+
+// checker is the input and the result of the checks. Its resources come from one view of the store.
+type checker struct {
+	ctx     context.Context
+	changes []change.Change
+	table   *gateway.Table // before the changes
+	options *gateway.Options
+	engine  *js.Engine
+	db      *state.DB
+	now     time.Time
+
+	changed    map[resource.Key]bool                  // the routed resources that the changes put
+	proxies    []*resource.Service                    // changed services with a `proxy` object
+	users      []resource.PolicyHolder                // changed resources with steps
+	runs       []run                                  // the steps that requests pass because of changed resources
+	put        []*resource.Module                     // changed modules
+	touched    []*resource.Route                      // routes with modules that change, or whose modules do
+	modules    map[resource.Key]*resource.Module      // all that are needed
+	routes     map[resource.Key]*resource.Route       // nil for deleted ones
+	importable map[string]map[string]*resource.Module // what scheduled modules can import, by namespace and name
+	holders    map[resource.Key]resource.PolicyHolder // of the steps in runs; nil if missing
+	shared     []resource.PolicyHolder                // namespaces and services with modules that the changes touch or use
+
+	bad      map[resource.Key]bool        // modules that have errors of their own
+	programs map[routeEntry]*js.Program   // of the touched routes
+	alone    map[resource.Key]*js.Program // of the modules of shared
+	warnings []string
+	errs     []error
+}

@@ -1,0 +1,105 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// hostWarnings reports the names in the hosts of routes that the domains do not lead to the route's namespace. A
+// namespace without domains may be selected by a site, and changes of domains are left to the next check.
+func (c *checker) hostWarnings() {
+	for _, ch := range c.changes {
+		if ch.Target().Kind == "domain" {
+			return
+		}
+		route, ok := ch.Object.(*resource.Route)
+		if !ok || len(route.Hosts) == 0 || route.Validate() != nil {
+			continue
+		}
+		for i, host := range route.HostPatterns() {
+			n := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
+			switch {
+			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
+			case c.table.Domains.Find(host.Text) != nil && n != nil:
+				c.warn("route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i], n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name)
+			case c.table.Domains.Owners[route.Namespace]:
+				c.warn("route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i])
+			}
+		}
+	}
+}
+
+// closingWarnings reports the first domain of a namespace that has served all hosts so far.
+func (c *checker) closingWarnings() {
+	open := c.table.NamespaceOf("", !c.options.NoDefault)
+	if open == nil || c.table.Domains.Find("") != nil {
+		return
+	}
+	routes := len(open.Routes) > 0
+	for _, ch := range c.changes {
+		switch obj := ch.Object.(type) {
+		case *resource.Domain:
+			if slices.Contains(obj.Patterns, "*") {
+				return
+			}
+		case *resource.Route:
+			routes = routes || obj.Namespace == open.Resource.Name
+		}
+	}
+	if !routes {
+		return
+	}
+	for _, ch := range c.changes {
+		d, ok := ch.Object.(*resource.Domain)
+		if ok && (d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace) {
+			c.warn("domain %s is the first in the namespace %s, which no longer serves other hosts: they get 404 unless a lower-priority domain with the pattern * matches them",
+				d.Name, open.Resource.Name)
+			return
+		}
+	}
+	return
+}
+
+// domainWarnings reports patterns and certificates that will not work as intended.
+func (c *checker) domainWarnings() {
+	for _, ch := range c.changes {
+		d, ok := ch.Object.(*resource.Domain)
+		if !ok {
+			continue
+		}
+		warn := func(format string, args ...any) { c.warn("domain %s: %s", d.Name, fmt.Sprintf(format, args...)) }
+		leaf := d.Leaf()
+		for _, text := range d.Patterns {
+			p, err := resource.ParseHostPattern(text)
+			if err != nil {
+				continue
+			}
+			named := p.Form == resource.HostExact && leaf != nil && leaf.VerifyHostname(p.Text) == nil
+			switch {
+			case p.Warning() != "":
+				warn("pattern %s %s", text, p.Warning())
+			case named:
+				if by := takenBy(c.table.Domains, d, p.Text); by != "" && !ch.Confined {
+					warn("its certificate is not served for %s, because requests for it are routed in the namespace %s", text, by)
+				}
+			case p.Form == resource.HostExact && d.TLS != resource.TLSOff && strings.Contains(p.Text, "_"):
+				warn("no certificate is obtained for %s, because of the underscore", text)
+			case p.Form == resource.HostSuffix && d.TLS == resource.TLSEach && p.Text[0] != '.':
+				warn("no certificates are obtained under %s, which also matches unrelated hosts; did you mean *.%s?", text, p.Text)
+			}
+		}
+	}
+}
+
+// takenBy names the other namespace whose domain takes precedence over res for a host, or returns "".
+func takenBy(d *router.Domains, res *resource.Domain, host string) string {
+	by := d.Find(host)
+	if by == nil || by.Resource.Namespace == res.Namespace || router.CompareDomains(by.Resource, res) >= 0 {
+		return ""
+	}
+	return by.Resource.Namespace
+}

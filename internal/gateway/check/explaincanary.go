@@ -1,0 +1,64 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+)
+
+// CanaryNotes describes the canaries that affect a request, or did until they were aborted.
+func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string) {
+	table := g.Table()
+	n := g.NamespaceFor(table, ns, r)
+	for _, t := range table.Candidates() {
+		rec := t.Record
+		if rec.Mode != candidate.Canary || rec.Namespace != "" && (n == nil || n.Resource.Name != rec.Namespace) {
+			continue
+		}
+		name := "a canary"
+		if rec.Author != "" {
+			name += " by " + rec.Author
+		}
+		if reason := cmp.Or(rec.Aborted, t.Tally.Counts().Stopped); reason != "" {
+			notes = append(notes, name+" was aborted: "+reason)
+		} else if t.Runs() {
+			notes = append(notes, fmt.Sprintf("%s serves %s of the clients; %s", name, candidate.Percent(rec.Share), canaryEffect(g, t, table, n, ns, r)))
+		}
+	}
+	return notes
+}
+
+// canaryEffect describes what changes for the clients of a canary. n is the request's namespace, or nil.
+func canaryEffect(g *gateway.Gateway, t *gateway.Candidate, table *gateway.Table, n *gateway.Namespace, ns string, r *http.Request) string {
+	live, liveErr := g.MatchIn(table, ns, r.Clone(r.Context()))
+	next, nextErr := g.MatchCandidate(t, ns, r.Clone(r.Context()))
+	same := gateway.SameMatch(live, liveErr, next, nextErr)
+	switch {
+	case same && t.MayReach(live):
+		return "they get this route, whose policies and modules see the canary's resources"
+	case same:
+		return "it does not affect this request"
+	case next.Route == nil:
+		return "for them, this request has no route"
+	case n == nil || next.Route.Names.Namespace != n.Resource.Name:
+		return "for them, this request goes to another namespace"
+	}
+	p := next.Route
+	parts := []string{"route " + p.Resource.Name}
+	if p.Chain != nil {
+		for _, step := range p.Chain.Steps {
+			parts = append(parts, "step "+cmp.Or(step.Module, step.Policy))
+		}
+	}
+	if p.Bundle != nil {
+		parts = append(parts, "module "+p.Names.Module)
+	}
+	if p.Service != nil {
+		parts = append(parts, "service "+p.Service.Resource.Name)
+	}
+	return "they get changed resources: " + strings.Join(parts, ", ")
+}

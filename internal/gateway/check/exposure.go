@@ -1,0 +1,221 @@
+package check
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+const (
+	// maxOpenings is how many openings of a change are listed. The rest are counted.
+	maxOpenings = 20
+	// A comparison may spend baseBudget, and patternBudget for each pattern involved, which keeps it linear.
+	baseBudget, patternBudget = 5_000_000, 5_000
+	// pairCost is spent on each pair of patterns that is kept, which bounds memory.
+	pairCost = 200
+)
+
+// exposure finds the requests that pass a guard before a change, but not after it. It does not compile the
+// new table: it looks at the changed routes and at those that overlap them.
+type exposure struct {
+	before   *gateway.Table
+	after    map[string]*draft // by namespace
+	modules  moduleGuards
+	budget   overlap.Budget
+	funded   map[*router.Route]bool
+	openings []opening
+
+	// Caches.
+	traits   map[router.Guard]policyinfo.Traits
+	loosened map[[2]router.Guard][]string
+}
+
+// opening is a set of requests that lose guards.
+type opening struct {
+	loss
+	host     string // empty for all that the routes have
+	from, to *router.Route
+	methods  []string
+	paths    func() string // called only for the openings that are listed
+}
+
+// exposureWarnings reports the requests for which the changes remove a guard.
+func (c *checker) exposureWarnings() {
+	if len(c.errs) > 0 {
+		return
+	}
+	e := &exposure{
+		before: c.table, after: map[string]*draft{}, modules: c.moduleGuards(), budget: baseBudget,
+		funded: map[*router.Route]bool{}, traits: map[router.Guard]policyinfo.Traits{}, loosened: map[[2]router.Guard][]string{},
+	}
+	e.readChanges(c.changes, c.routes)
+	for _, holder := range c.shared {
+		if slices.ContainsFunc(resource.ModuleUses(holder), func(ref resource.Reference) bool { return c.changed[ref.Target] }) {
+			e.readModuleChange(holder)
+		}
+	}
+	var lax []string
+	for _, name := range slices.Sorted(maps.Keys(e.after)) {
+		if d := e.after[name]; d.base != nil && d.res != nil {
+			e.compareNamespace(d)
+			if losesStrictPaths(d.base, d) {
+				lax = append(lax, "namespace "+name)
+			}
+		}
+	}
+	for _, move := range e.hostMoves(c.changes, !c.options.NoDefault) {
+		from, to := c.table.Namespaces[move.from], e.draft(move.to)
+		if from == nil || to.res == nil || !e.budget.Spend(len(from.Routes)) {
+			continue
+		}
+		e.compareHost(move, from, to)
+		if losesStrictPaths(from, to) {
+			lax = append(lax, "host "+move.examples[0].host)
+		}
+	}
+	c.warnings = append(c.warnings, e.describe()...)
+	if lax != nil {
+		c.warn("%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard", abbreviate(lax))
+	}
+	if e.budget.Exhausted() && hasGuards(c.table) {
+		c.warn("this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards")
+	}
+}
+
+func hasGuards(t *gateway.Table) bool {
+	for _, n := range t.Namespaces {
+		for _, p := range n.Routes {
+			if len(p.Guards) > 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// compareNamespace finds the openings within a namespace.
+func (e *exposure) compareNamespace(d *draft) {
+	var removed, added []*router.Route
+	for _, name := range d.affected() {
+		from, to := d.stored(name), d.route(name)
+		e.checkRewrite(d, from, to)
+		e.checkCondition(from, to)
+		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
+			if lost := e.lost(from, to); lost.text != "" {
+				e.openRoute(lost, to)
+			}
+			continue
+		}
+		if from != nil {
+			removed = append(removed, from)
+		}
+		if to != nil {
+			added = append(added, to)
+		}
+	}
+	if removed != nil || added != nil {
+		t := e.newTakeovers(d.base, removed, added)
+		t.pairWithUnmoved(d, commonPrefix(slices.Concat(removed, added)))
+		t.confirm(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} })
+	}
+}
+
+// openRoute records an opening of all requests of a route.
+func (e *exposure) openRoute(lost loss, p *router.Route) {
+	paths := func() string { return abbreviate(p.Resource.Paths) }
+	e.openings = append(e.openings, opening{loss: lost, host: abbreviate(p.Resource.Hosts), from: p, to: p, methods: p.Resource.Methods, paths: paths})
+}
+
+// readsClient matches what a client cannot choose freely.
+var readsClient = regexp.MustCompile(`client_ip|remote|tls[._]client|http\.auth\.`)
+
+// checkCondition records an opening if a route's condition changes that has selected clients by who they are. from and
+// to may be nil.
+func (e *exposure) checkCondition(from, to *router.Route) {
+	if from != nil && to != nil && from.Resource.When != to.Resource.When && readsClient.MatchString(from.Resource.When) {
+		e.openRoute(loss{text: "may admit more clients: the route's condition on the client has changed"}, to)
+	}
+}
+
+// compareHost finds the openings of the hosts that move to another namespace.
+func (e *exposure) compareHost(move *hostMove, from *gateway.Namespace, to *draft) {
+	if added := to.allRoutes(); len(added) > 0 {
+		var guarded []*router.Route
+		for _, p := range from.Routes {
+			if len(p.Guards) > 0 {
+				guarded = append(guarded, p.Route)
+			}
+		}
+		if !from.Router.HasHosts() && !slices.ContainsFunc(added, func(p *router.Route) bool { return len(p.Resource.Hosts) > 0 }) {
+			move.examples = move.examples[:1] // all hosts are routed alike
+		}
+		e.newTakeovers(from, guarded, added).confirm(func(host router.HostKey) []router.HostKey { return move.within(host, &e.budget) })
+	}
+}
+
+// losesStrictPaths reports whether strictPaths ends where the guards of a request can depend on its path.
+func losesStrictPaths(before *gateway.Namespace, after *draft) bool {
+	if !before.Resource.StrictPaths || after.res.StrictPaths {
+		return false
+	}
+	var other *gateway.Route
+	for _, p := range before.Routes {
+		if other != nil && !slices.Equal(p.Guards, other.Guards) || slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return g.When != "" }) {
+			return true
+		}
+		other = p
+	}
+	return false
+}
+
+// describe turns the openings into warnings, those that lose a known guard first.
+func (e *exposure) describe() (warnings []string) {
+	for _, known := range []bool{true, false} {
+		for _, o := range e.openings {
+			if o.known == known && len(warnings) < maxOpenings {
+				warnings = append(warnings, o.String())
+			}
+		}
+	}
+	if more := len(e.openings) - len(warnings); more > 0 {
+		warnings = append(warnings, fmt.Sprintf("and %d more that may admit more clients; audit lists all routes with their guards", more))
+	}
+	return slices.Compact(warnings)
+}
+
+func (o opening) String() string {
+	name := func(p *router.Route) string {
+		if p.Resource.Namespace == resource.DefaultNamespace && o.from.Resource.Namespace == o.to.Resource.Namespace {
+			return "route " + p.Resource.Name
+		}
+		return "route " + p.Resource.Namespace + "/" + p.Resource.Name
+	}
+	requests, cause := strings.Join(o.methods, ",")+" "+o.paths(), name(o.to)
+	if o.host != "" {
+		requests += " on " + o.host
+	}
+	if o.from.Resource.Key() != o.to.Resource.Key() {
+		cause += " now takes it from " + name(o.from)
+		if o.to.Resource.When != "" {
+			cause += " if its condition holds"
+		}
+	}
+	return fmt.Sprintf("%s %s (%s)", requests, o.text, cause)
+}
+
+// abbreviate joins the first few items and counts the rest.
+func abbreviate(items []string) string {
+	const shown = 3
+	if len(items) <= shown {
+		return strings.Join(items, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], ", "), len(items)-shown)
+}

@@ -1,0 +1,200 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
+)
+
+func exposureOnly(warnings []string) []string {
+	return slices.DeleteFunc(warnings, func(w string) bool {
+		return strings.HasPrefix(w, "route ") || strings.HasPrefix(w, "domain ")
+	})
+}
+
+func plannedExposure(t *testing.T, w *change.Writer, changes string) []string {
+	t.Helper()
+	plan, err := w.Plan(t.Context(), gatewaytest.ParseChanges(changes)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return exposureOnly(plan.Warnings)
+}
+
+func TestExposure(t *testing.T) {
+	const (
+		a       = "route a GET /a "
+		lost    = "GET /a no longer requires login (route a)"
+		taken   = " no longer requires login (route b now takes it from route a)"
+		weaker  = "GET /a may admit more clients: "
+		when    = `{"login":{},"when":"x"}`
+		shared  = "route g GET /g login >s;"
+		leads   = " may admit more clients: its rewritten path can lead to what route g guards with login (route a)"
+		checker = "module m requestModifier;"
+		tenants = "namespace n; route n/b * /*;" + a + "login"
+		moved   = " no longer requires login (route n/b now takes it from route default/a)"
+	)
+	for name, tt := range map[string]struct{ before, change, want string }{
+		"a host takes it":            {a + "login", "route b * /* @*.a.io", "GET /a on *.a.io" + taken},
+		"a host is dropped":          {a + "login @a.io,b.io; route b * /*", a + "login @a.io", "GET /a on b.io" + taken},
+		"other hosts":                {a + "login @a.io", "route b * /* @b.io,*.a.io,*.io", ""},
+		"a condition takes it":       {a + "login", "route b GET /a ?x", "GET /a no longer requires login (route b now takes it from route a if its condition holds)"},
+		"a route gets a condition":   {a + "login; route b * /*", a + "login ?x", "GET /a" + taken},
+		"a later condition":          {a + "login ?x", "route b * /a* ?x", ""},
+		"a condition on the client":  {a + "?client_ip('::1')", a, weaker + "the route's condition on the client has changed (route a)"},
+		"a rewrite":                  {shared + a + ">s", a + ">s =/g", "GET /a" + leads},
+		"a parameter is renamed":     {`route a GET /{x} {"login":{},"when":"{path.x}"}`, `route a GET /{y} {"login":{},"when":"{path.x}"}`, "GET /{y} may admit more clients: the condition of login depends on the route (route a)"},
+		"a host of no route moves":   {"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d b.io", ""},
+		"the host of a route moves":  {"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d *.io", "GET /a on a.io" + moved},
+		"a namespace's module stops": {checker + `namespace default {"module":"m"};` + a, "module m responseModifier", "GET /a is no longer checked by module m, which may be a guard (route a)"},
+		"a service's module stops":   {checker + `service s {"module":"m"};` + a + ">s", "module m responseModifier", "GET /a is no longer checked by module m, which may be a guard (route a)"},
+		"a module moves up":          {checker + a + `{"module":"m"}`, `namespace default {"module":"m"};` + a, ""},
+		"removed from the route":     {a + "login", a, lost},
+		"removed from the service":   {"service s login;" + a + ">s", "service s", lost},
+		"removed from the namespace": {"namespace default login;" + a, "namespace default", lost},
+		"another service":            {"service t login;" + a + ">t", a + ">s", lost},
+		"made optional":              {a + "login", a + `{"login":{"optional":true}}`, lost},
+		"one of two removed":         {a + "address login", a + "address", lost},
+		"moved to the namespace":     {a + "login", a + ";namespace default login", ""},
+		"guards added and reordered": {a + "login compress", a + "address login", ""},
+		"condition added":            {a + "login", a + when, weaker + "login now has a condition (route a)"},
+		"condition changed":          {a + when, a + `{"login":{},"when":"y"}`, weaker + "login has a different condition (route a)"},
+		"condition removed":          {a + when, a + "login", ""},
+		"rewrite before a condition": {a + when, a + "rewrite " + when, weaker + "the request may be rewritten differently before login (route a)"},
+		"harmless steps around it":   {a + when, a + "compress address " + when + " rewrite", ""},
+		"unchanged module before it": {"module m responseModifier;" + a + `{"module":"m"} ` + when, "namespace default compress", ""},
+		"step moved before a guard":  {a + "login other", a + "other login", weaker + "other now runs before login (route a)"},
+		"list widened":               {a + `{"address":{"allow":"a"}}`, a + `{"address":{"allow":["a","b"]}}`, weaker + "address differs in allow (route a)"},
+		"list narrowed":              {a + `{"address":{"allow":["a","b"]}}`, a + `{"address":{"allow":"a"}}`, ""},
+
+		"specific route added":      {"route a * /api/* login", "route b GET /api/orders", "GET /api/orders" + taken},
+		"guarded route added":       {"route a * /api/* login", "route b GET /api/orders login", ""},
+		"wider route added":         {"route a * /api/* login", "route b * /*", ""},
+		"method added":              {"route a * /* login; route b GET /b", "route b GET,PUT /b", "PUT /b" + taken},
+		"unusual method":            {"route a * /a login", "route b PURGE /a", "PURGE /a" + taken},
+		"deleted above a wider one": {"route a * /a/* login; route b * /*", "-route a", "* /a/*" + taken},
+		"deleted above nothing":     {a + "login", "-route a", ""},
+		"deleted above a guard":     {"route a * /a/b/* login; route c * /a/* login; route b * /*", "-route a", ""},
+		"renamed":                   {"route a * /a/* login; route b * /*", "-route a; route c * /a/* login", ""},
+		"narrowed":                  {"route a GET /a/{id} login; route b GET /*", "route a GET /a/{id:[0-9]+} login", "GET /a/{id}" + taken},
+		"widened":                   {"route a GET /a/{id:[0-9]+} login; route b GET /*", "route a GET /a/{id:[0-9a-f]+} login", ""},
+		"already public":            {"route a * /* login; route c * /c/*", "route b GET /c/{id}", ""},
+		"partial overlap":           {"route a GET /{t}/admin login", "route b GET /b/{page}", `GET /b/{page}, for example "/b/admin",` + taken},
+		"disjoint constraints":      {"route a GET /{id:[0-9]+} login", "route b GET /{name:[a-z]+}", ""},
+
+		"rewrite added":                 {shared + a + ">s", a + "rewrite >s", "GET /a" + leads},
+		"new route with stripPath":      {shared, "route a GET /a/* strip >s", "GET /a/*" + leads},
+		"rewrite moves to the service":  {shared + "service t;" + a + "rewrite >t", a + "rewrite >s", "GET /a" + leads},
+		"rewrite with the guard":        {shared, a + "login rewrite >s", ""},
+		"rewrite to another service":    {shared + "service t", a + "rewrite >t", ""},
+		"stripPath that strips nothing": {shared, "route a GET /* strip >s", ""},
+
+		"identity header removed":    {a + "identify >s", a + ">s", "GET /a no longer requires a verified X-User (route a)"},
+		"identity header taken over": {"route a * /* identify >s", "route b GET /b >s", "GET /b no longer requires a verified X-User (route b now takes it from route a)"},
+		"identity header elsewhere":  {"service t; route a * /* identify >s", "route b GET /b >t", ""},
+
+		"module removed":          {checker + a + `{"module":"m"}`, a, "GET /a is no longer checked by module m, which may be a guard (route a)"},
+		"module loses its hook":   {checker + a + "+m", "module m responseModifier", "GET /a is no longer checked by module m, which may be a guard (route a)"},
+		"module options":          {checker + a + `{"module":"m"}`, a + `{"module":"m","options":{"x":1}}`, weaker + "module m differs in x (route a)"},
+		"module edited":           {checker + a + "+m", "module m requestModifier v2", ""},
+		"module moved into use":   {checker + a + "+m", a + `{"module":"m"}`, ""},
+		"response module removed": {"module m responseModifier;" + a + "+m", a, ""},
+
+		"domain added":     {tenants, "domain n/d a.example", "GET /a on a.example" + moved},
+		"wildcard domain":  {tenants, "domain n/d *.example", "GET /a on x.example" + moved},
+		"domain deleted":   {tenants + ";domain z api.*; domain n/d *.io", "-domain z", "GET /a on api.io" + moved},
+		"domain outranked": {tenants + ";domain z *.example", "domain n/d *.a.example", ""},
+		"strictPaths off": {
+			"namespace default strict; route b * /*;" + a + "login", "namespace default",
+			"namespace default: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
+		},
+		"strictPaths without effect": {"namespace default strict login; route b * /*;" + a, "namespace default login", ""},
+		"exponential patterns": {
+			"route a GET /{x:[ab]*a[ab]{30}} login; route b GET /*", "route a GET /{x:[ab]*[ab]{31}} login",
+			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, w := following(t, 0)
+			gatewaytest.Apply(t, w, gatewaytest.ParseChanges(tt.before)...)
+			if got := plannedExposure(t, w, tt.before); len(got) > 0 {
+				t.Errorf("without a change: %q", got)
+			}
+			if diff := cmp.Diff(tt.want, strings.Join(plannedExposure(t, w, tt.change), "\n")); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestExposureListsKnownGuardsFirst(t *testing.T) {
+	_, w := following(t, 100)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service s other; route z GET /z login")...)
+	got := plannedExposure(t, w, "service s; route z GET /z")
+	if len(got) != maxOpenings+1 || !strings.HasPrefix(got[0], "GET /z ") || !strings.HasPrefix(got[maxOpenings], "and 81 more ") {
+		t.Errorf("%q", got)
+	}
+}
+
+// The budget is linear, so a change that stays within it took linear time.
+func TestExposureOfManyRoutes(t *testing.T) {
+	count := 5000
+	if testing.Short() {
+		count = 500
+	}
+	routes := func(tail string) string {
+		var b strings.Builder
+		for i := range count {
+			fmt.Fprintf(&b, "route r%d GET,POST /api/v1/customers/{id}/r%d/%s login;", i, i, tail)
+		}
+		return b.String()
+	}
+	_, w := following(t, 0)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(routes("{x}")+"route all * /*")...)
+	if got := plannedExposure(t, w, routes("*")); len(got) > 0 {
+		t.Errorf("widened: %q", got)
+	}
+}
+
+// So did one of routes that differ only in their hosts.
+func TestExposureOfManyHosts(t *testing.T) {
+	routes := func(pattern string) string {
+		var b strings.Builder
+		for i := range 2000 {
+			fmt.Fprintf(&b, "route r%d * %s @t%d.example.com login;", i, pattern, i)
+		}
+		return b.String()
+	}
+	_, w := following(t, 0)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(routes("/api/*")+"route all * /*")...)
+	if got := plannedExposure(t, w, routes("/*")); len(got) > 0 {
+		t.Errorf("widened: %q", got)
+	}
+}
+
+// A guard that is stored, but not yet compiled, counts.
+func TestExposureWaitsForTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, g := changetest.New(t), newGateway()
+		follower, err := g.Load(store.DB())
+		if err != nil {
+			t.Fatal(err)
+		}
+		gatewaytest.Apply(t, &change.Writer{Store: store}, gatewaytest.ParseChanges("route a GET /a login")...)
+		go func() {
+			synctest.Wait()
+			follower.Follow(t.Context())
+		}()
+		if got := plannedExposure(t, &change.Writer{Store: store, Code: Changes{g}}, "route a GET /a"); len(got) != 1 {
+			t.Errorf("%q", got)
+		}
+	})
+}

@@ -1,0 +1,146 @@
+package check
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// draft is a namespace as a change would leave it. Its routes are prepared on demand, only for routing.
+type draft struct {
+	base     *gateway.Namespace           // nil if the namespace is new
+	res      *resource.Namespace          // nil if it is deleted
+	newUse   bool                         // whether its own steps change
+	services map[string]*resource.Service // those whose steps change
+	routes   map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
+	drafted  map[string]*router.Route
+
+	serviceGuards map[string][]guardedRoute // see guardsOfService
+}
+
+func (e *exposure) draft(name string) *draft {
+	d := e.after[name]
+	if d == nil {
+		d = &draft{
+			base: e.before.Namespaces[name], services: map[string]*resource.Service{},
+			routes: map[string]*resource.Route{}, drafted: map[string]*router.Route{},
+		}
+		if d.base != nil {
+			d.res = d.base.Resource
+		}
+		e.after[name] = d
+	}
+	return d
+}
+
+// readChanges makes a draft of each namespace that changes.
+func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]*resource.Route) {
+	for _, c := range changes {
+		switch obj := c.Object.(type) {
+		case *resource.Namespace:
+			d := e.draft(obj.Name)
+			d.res, d.newUse = obj, d.base == nil || !bytes.Equal(d.base.Resource.Use, obj.Use)
+		case *resource.Service:
+			d := e.draft(obj.Namespace)
+			if old := d.service(obj.Name); old == nil || !bytes.Equal(old.Use, obj.Use) {
+				d.services[obj.Name] = obj
+			}
+		case nil:
+			if c.Key.Kind == "namespace" {
+				e.draft(c.Key.Name).res = nil
+			}
+		}
+	}
+	for key, route := range routes {
+		e.draft(key.Namespace).routes[key.Name] = route
+	}
+}
+
+// readModuleChange marks the routes that inherit the steps of a namespace or a service, one of whose modules changes.
+func (e *exposure) readModuleChange(holder resource.PolicyHolder) {
+	if s, ok := holder.(*resource.Service); ok {
+		e.draft(s.Namespace).services[s.Name] = s
+	} else {
+		e.draft(holder.Key().Name).newUse = true
+	}
+}
+
+func (d *draft) service(name string) *resource.Service {
+	if s := d.services[name]; s != nil || d.base == nil || d.base.Services[name] == nil {
+		return s
+	}
+	return d.base.Services[name].Resource
+}
+
+// inherits reports whether the steps change that a route gets from its namespace or service.
+func (d *draft) inherits(route *resource.Route) bool {
+	return d.newUse || d.services[route.Service] != nil
+}
+
+// affected returns the sorted names of the routes whose patterns or guards may change.
+func (d *draft) affected() []string {
+	if !d.newUse && len(d.services) == 0 {
+		return slices.Sorted(maps.Keys(d.routes))
+	}
+	return d.names(d.inherits)
+}
+
+// names returns the sorted names of the changed routes, and of the stored ones that are selected.
+func (d *draft) names(selected func(*resource.Route) bool) []string {
+	names := slices.Collect(maps.Keys(d.routes))
+	if d.base != nil {
+		for name, p := range d.base.Routes {
+			if selected(p.Resource) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (d *draft) allRoutes() (routes []*router.Route) {
+	for _, name := range d.names(func(*resource.Route) bool { return true }) {
+		if p := d.route(name); p != nil {
+			routes = append(routes, p)
+		}
+	}
+	return routes
+}
+
+// route returns a stored or changed route, or nil if it is deleted.
+func (d *draft) route(name string) *router.Route {
+	stored := d.stored(name)
+	route, changed := d.routes[name]
+	switch {
+	case d.drafted[name] != nil:
+		return d.drafted[name]
+	case !changed && !d.inherits(stored.Resource):
+		return stored
+	case !changed:
+		route = stored.Resource
+	case route == nil:
+		return nil
+	case (stored == nil || !router.SameRequests(stored.Resource, route)) && route.Validate() != nil:
+		return stored // the change is rejected, and the patterns must not reach a router
+	}
+	steps := slices.Concat(d.res.Steps(), route.Steps())
+	if s := d.service(route.Service); s != nil {
+		steps = append(steps, s.Steps()...)
+	}
+	d.drafted[name] = draftRoute(route, steps)
+	return d.drafted[name]
+}
+
+// stored returns a route as it is before the change, or nil.
+func (d *draft) stored(name string) *router.Route {
+	if d.base == nil || d.base.Routes[name] == nil {
+		return nil
+	}
+	return d.base.Routes[name].Route
+}

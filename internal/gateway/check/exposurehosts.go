@@ -1,0 +1,232 @@
+package check
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// hostMove says that hosts go from one namespace to another.
+type hostMove struct {
+	from, to string
+	examples []movedHosts // one for each pair of claims
+	moves    func(host string) bool
+}
+
+// movedHosts are hosts that pass from one claim to another. host is one of them.
+type movedHosts struct {
+	host     string
+	from, to resource.HostPattern
+}
+
+// within returns hosts that move and that the key of a route matches. A wildcard among them stands for the names that
+// no route lists.
+func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []router.HostKey) {
+	if key.Exact() {
+		if m.moves(string(key)) {
+			found = append(found, key)
+		}
+		return found
+	}
+	for _, moved := range m.examples {
+		if !budget.Spend(1) {
+			break
+		}
+		if key.Covers(router.HostKey(moved.host)) {
+			found = append(found, router.HostKey(moved.host))
+		}
+		if moved.from.Form == resource.HostExact || moved.to.Form == resource.HostExact {
+			continue
+		}
+		// The example may have routes of its own.
+		rest := key
+		for _, p := range [...]resource.HostPattern{moved.from, moved.to} {
+			if p.Form != resource.HostSuffix || p.Text[0] != '.' {
+				continue
+			}
+			if suffix := router.HostKey(p.Text); rest.Covers(suffix) {
+				rest = suffix
+			} else if !suffix.Covers(rest) {
+				rest = noHost
+			}
+		}
+		if rest != noHost {
+			found = append(found, rest)
+		}
+	}
+	return found
+}
+
+// noHost neither covers a key, nor is it covered by a wildcard.
+const noHost router.HostKey = "/"
+
+// hostClaim is a pattern of a domain, or the claim of the fallback namespace to all other hosts.
+type hostClaim struct {
+	namespace string
+	pattern   resource.HostPattern
+}
+
+func fallbackClaim(namespace string) hostClaim {
+	return hostClaim{namespace, resource.HostPattern{Form: resource.HostAny}}
+}
+
+// mayTake is false if the claim certainly leads none of the other's hosts to a namespace.
+func (c hostClaim) mayTake(other hostClaim) bool {
+	return c.namespace != "" && (other.pattern.Form != resource.HostExact || c.pattern.Match(other.pattern.Text))
+}
+
+// hostMoves returns one move for each pair of namespaces between which the changes move hosts. It works like
+// [takeovers]: it pairs overlapping claims, of which at least one changes, and looks for a host that confirms each pair.
+func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves []*hostMove) {
+	changed := map[resource.Key]*router.Domain{} // nil if deleted
+	relevant := false
+	for _, c := range changes {
+		key := c.Target()
+		relevant = relevant || key.Kind == "domain" || key.Kind == "namespace"
+		if d, ok := c.Object.(*resource.Domain); ok {
+			changed[key] = router.ParseDomain(d)
+		} else if key.Kind == "domain" {
+			changed[key] = nil
+		}
+	}
+	if !relevant {
+		return nil
+	}
+	removed, kept, added := partition(e.before.Domains, changed)
+	oldFallback, newFallback := router.Fallback(e.before.Namespaces, e.before.Domains.Owners, withDefault), e.newFallback(slices.Concat(kept, added), withDefault)
+	if removed == nil && added == nil && oldFallback == newFallback {
+		return nil
+	}
+	pairs, after := e.pairHosts(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
+	all := sync.OnceValue(func() *router.Domains {
+		byKey := map[resource.Key]*router.Domain{}
+		for _, d := range slices.Concat(kept, added) {
+			byKey[d.Resource.Key()] = d
+		}
+		all, _ := router.NewDomains(byKey) // invalid patterns are reported by validation
+		return all
+	})
+	seen := map[[2]string]*hostMove{}
+	for _, pair := range pairs {
+		from, to := pair[0], pair[1]
+		host, ok := overlap.Find(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.budget, func(host string) *overlap.Set {
+			return cmp.Or(from.rival(e.before.Domains, oldFallback, host), to.rival(after, newFallback, host))
+		})
+		if !ok {
+			continue
+		}
+		move := seen[[2]string{from.namespace, to.namespace}]
+		if move == nil {
+			move = &hostMove{from: from.namespace, to: to.namespace, moves: func(host string) bool {
+				return from.rival(e.before.Domains, oldFallback, host) == nil && to.rival(all(), newFallback, host) == nil
+			}}
+			seen[[2]string{from.namespace, to.namespace}], moves = move, append(moves, move)
+		}
+		move.examples = append(move.examples, movedHosts{host, from.pattern, to.pattern})
+	}
+	return moves
+}
+
+// partition sorts domains by what happens to their claims. It consumes changed.
+func partition(d *router.Domains, changed map[resource.Key]*router.Domain) (removed, kept, added []*router.Domain) {
+	for _, old := range d.Ranked {
+		key := old.Resource.Key()
+		if next, ok := changed[key]; ok && (next == nil || next.Resource.Priority != old.Resource.Priority || !slices.Equal(next.Resource.Patterns, old.Resource.Patterns)) {
+			removed = append(removed, old)
+			continue
+		}
+		kept = append(kept, old)
+		delete(changed, key)
+	}
+	maps.DeleteFunc(changed, func(_ resource.Key, d *router.Domain) bool { return d == nil })
+	return removed, kept, slices.SortedFunc(maps.Values(changed), func(a, b *router.Domain) int { return router.CompareDomains(a.Resource, b.Resource) })
+}
+
+// pairHosts returns the pairs of an old and a new claim that may overlap, and the new domains that decide them.
+func (e *exposure) pairHosts(removed, kept, added []*router.Domain, oldFallback, newFallback hostClaim) (pairs [][2]hostClaim, after *router.Domains) {
+	pair := func(from, to hostClaim) {
+		if from.namespace != to.namespace && from.mayTake(to) && to.mayTake(from) && e.budget.Spend(pairCost) {
+			pairs = append(pairs, [2]hostClaim{from, to})
+		}
+	}
+	var key overlap.Key
+	each := func(all []*router.Domain, visit func(*router.Domain, hostClaim)) {
+		for _, d := range all {
+			for _, p := range d.Patterns {
+				e.budget.Grant(4 * patternBudget)
+				key = overlap.HostKey(key, p)
+				visit(d, hostClaim{d.Resource.Namespace, p})
+			}
+		}
+	}
+	var old, next overlap.Index[hostClaim]
+	contenders := map[resource.Key]*router.Domain{}
+	each(added, func(d *router.Domain, c hostClaim) {
+		contenders[d.Resource.Key()] = d
+		next.Add(key, c)
+		pair(oldFallback, c)
+	})
+	each(removed, func(_ *router.Domain, c hostClaim) {
+		old.Add(key, c)
+		for _, to := range append(next.Overlapping(nil, key, &e.budget), newFallback) {
+			pair(c, to)
+		}
+	})
+	each(kept, func(d *router.Domain, c hostClaim) {
+		if oldFallback != newFallback {
+			contenders[d.Resource.Key()] = d
+		}
+		for _, from := range old.Overlapping(nil, key, &e.budget) {
+			contenders[d.Resource.Key()] = d
+			pair(from, c)
+		}
+		for _, to := range next.Overlapping(nil, key, &e.budget) {
+			contenders[d.Resource.Key()] = d
+			pair(c, to)
+		}
+	})
+	pair(oldFallback, newFallback)
+	after, _ = router.NewDomains(contenders) // invalid patterns are reported by validation
+	return pairs, after
+}
+
+// rival returns nil if a host goes to the namespace of the claim, and otherwise the hosts that go elsewhere with it.
+func (c hostClaim) rival(all *router.Domains, fallback, host string) *overlap.Set {
+	d := all.Find(host)
+	switch {
+	case strings.Trim(host, ".") != host:
+		return overlap.MalformedHosts()
+	case d == nil && fallback == c.namespace, d != nil && d.Resource.Namespace == c.namespace:
+		return nil
+	case d != nil:
+		for _, p := range d.Patterns {
+			if p.Match(host) {
+				return overlap.Host(p)
+			}
+		}
+	}
+	return overlap.Host(resource.HostPattern{Text: host})
+}
+
+// newFallback names the namespace of hosts without a domain after the change, which leaves the given domains.
+func (e *exposure) newFallback(all []*router.Domain, withDefault bool) string {
+	owners, namespaces := map[string]bool{}, map[string]*gateway.Namespace{} // only the keys matter
+	for _, d := range all {
+		owners[d.Resource.Namespace] = true
+	}
+	maps.Copy(namespaces, e.before.Namespaces)
+	for name, d := range e.after {
+		if namespaces[name] = nil; d.res == nil {
+			delete(namespaces, name)
+		}
+	}
+	return router.Fallback(namespaces, owners, withDefault)
+}

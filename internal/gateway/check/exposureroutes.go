@@ -1,0 +1,245 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"net/http"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// endpoint is one pattern of a route on one of its hosts.
+type endpoint struct {
+	route *router.Route
+	index int
+	host  router.HostKey
+}
+
+// endpoints yields those of a route.
+func endpoints(p *router.Route) iter.Seq[endpoint] {
+	return func(yield func(endpoint) bool) {
+		for _, host := range p.HostKeys() {
+			for i := range p.Patterns {
+				if !yield(endpoint{p, i, host}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// key returns the key of the endpoint in an index. It reuses the memory of buf.
+func (p endpoint) key(buf overlap.Key) overlap.Key {
+	return overlap.RouteKey(buf, string(p.host), !p.host.Exact(), p.pattern())
+}
+
+func (p endpoint) pattern() resource.Pattern { return p.route.Patterns[p.index] }
+
+func (p endpoint) compare(q endpoint) int {
+	return cmp.Or(cmp.Compare(p.route.Resource.Name, q.route.Resource.Name), p.index-q.index, cmp.Compare(p.host, q.host))
+}
+
+// takeover is a pair of endpoints. A request that goes from the one to the other loses a guard.
+type takeover struct {
+	from, to endpoint
+	loss
+}
+
+// takeovers finds requests that change their route. It pairs endpoints that may overlap, and then looks for a
+// request that the old and the new router really send to them.
+type takeovers struct {
+	*exposure
+	stored         *gateway.Namespace
+	removed, added overlap.Index[endpoint]
+	moved          map[*router.Route]bool   // stored routes whose patterns are removed
+	contenders     map[string]*router.Route // new routes that can get the requests in question
+	pairs          []takeover
+}
+
+// newTakeovers pairs the removed endpoints with the added ones.
+func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*router.Route) *takeovers {
+	t := &takeovers{exposure: e, stored: stored, moved: map[*router.Route]bool{}, contenders: map[string]*router.Route{}}
+	for _, p := range added {
+		t.contenders[p.Resource.Name] = p
+		t.fund(p)
+		for to := range endpoints(p) {
+			t.added.Add(to.key(nil), to)
+		}
+	}
+	for _, p := range removed {
+		t.moved[p] = true
+		if len(p.Protections) == 0 {
+			continue
+		}
+		t.fund(p)
+		for from := range endpoints(p) {
+			key := from.key(nil)
+			t.removed.Add(key, from)
+			for _, to := range t.added.Overlapping(nil, key, &t.budget) {
+				t.pair(from, to)
+			}
+		}
+	}
+	return t
+}
+
+// fund adds the share of a route to the budget, once. Meeting the route again, for another host, costs instead.
+func (e *exposure) fund(p *router.Route) {
+	count := len(p.Patterns) * len(p.HostKeys())
+	if e.funded[p] {
+		e.budget.Spend(count * patternBudget / 100)
+		return
+	}
+	e.funded[p] = true
+	e.budget.Grant(count * patternBudget)
+}
+
+// pairWithUnmoved pairs the removed and the added endpoints with those that stay. All of their paths begin with prefix.
+func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
+	t.budget.Grant(len(t.stored.Routes) * patternBudget)
+	var key overlap.Key
+	var found []endpoint
+	visit := func(c *router.Entry) {
+		p, own := c.Route, endpoint{c.Route, c.Index, c.Host}
+		key = own.key(key)
+		found = t.removed.Overlapping(found[:0], key, &t.budget)
+		removed := len(found)
+		found = t.added.Overlapping(found, key, &t.budget)
+		for n, other := range found {
+			if order := own.host.Compare(other.host); order < 0 || order == 0 && outranks(own.pattern(), other.pattern()) || t.moved[p] {
+				continue
+			}
+			next := d.route(p.Resource.Name)
+			t.contenders[p.Resource.Name] = next
+			if n < removed {
+				t.pair(other, endpoint{next, c.Index, c.Host})
+			} else {
+				t.pair(own, other)
+			}
+		}
+	}
+	t.stored.Router.VisitPrefix(prefix, visit)
+}
+
+// commonPrefix returns plain ASCII text with which all paths of the routes begin.
+func commonPrefix(routes []*router.Route) string {
+	prefix := routes[0].Patterns[0].Text
+	for _, p := range routes {
+		for _, pattern := range p.Patterns {
+			n := 0
+			for n < min(len(prefix), len(pattern.Text)) && prefix[n] == pattern.Text[n] && prefix[n] < utf8.RuneSelf && strings.IndexByte("{*%", prefix[n]) < 0 {
+				n++
+			}
+			prefix = prefix[:n]
+		}
+	}
+	return prefix
+}
+
+// outranks reports whether a certainly takes precedence over b, so that adding or removing b cannot affect it.
+// This keeps a change to a catch-all route cheap.
+func outranks(a, b resource.Pattern) bool {
+	if a.Fixed || b.Fixed {
+		return !b.Fixed
+	}
+	i := 0
+	for i < len(a.Text) && i < len(b.Text) && a.Text[i] == b.Text[i] && a.Text[i] != ':' {
+		i++
+	}
+	variable := func(c byte) bool { return c == '{' || c == '*' }
+	return i < len(a.Text) && i < len(b.Text) && strings.HasSuffix(b.Text[:i], "/") && variable(b.Text[i]) && !variable(a.Text[i])
+}
+
+func (t *takeovers) pair(from, to endpoint) {
+	if lost := t.lost(from.route, to.route); lost.text != "" && t.budget.Spend(pairCost) {
+		t.pairs = append(t.pairs, takeover{from, to, lost})
+	}
+}
+
+// confirm records an opening for each pair that a request really moves between. hosts returns those to try for the
+// narrower host of a pair.
+func (t *takeovers) confirm(hosts func(router.HostKey) []router.HostKey) {
+	if len(t.pairs) == 0 {
+		return
+	}
+	after := routerOf(t.contenders)
+	slices.SortFunc(t.pairs, func(a, b takeover) int { return cmp.Or(a.to.compare(b.to), a.from.compare(b.from)) })
+	for _, pair := range t.pairs {
+		narrower := pair.to.host
+		if narrower.Covers(pair.from.host) {
+			narrower = pair.from.host
+		}
+		for _, host := range hosts(narrower) {
+			if !t.budget.Spend(pairCost/10) || t.confirmOn(host, pair, after) {
+				break
+			}
+		}
+	}
+}
+
+// confirmOn is confirm for one pair and host. The request meets the conditions of the two routes and no others: any
+// further one could only take it elsewhere.
+func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.Router) bool {
+	from, to := overlap.Path(pair.from.pattern()), overlap.Path(pair.to.pattern())
+	o := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}
+	q := router.Probe{Host: host, When: [2]string{o.from.Resource.When, o.to.Resource.When}}
+	for _, method := range commonMethods(o.from.Resource, o.to.Resource) {
+		if method == http.MethodHead && slices.Contains(o.methods, http.MethodGet) {
+			continue
+		}
+		example, ok := overlap.Find(from, to, &t.budget, func(path string) *overlap.Set {
+			return cmp.Or(pair.from.rival(t.stored.Router, q, method, path), pair.to.rival(after, q, method, path))
+		})
+		if ok {
+			o.methods, o.paths = append(o.methods, method), func() string { return pair.describePaths(example) }
+		}
+	}
+	if o.methods != nil {
+		t.openings = append(t.openings, o)
+	}
+	return o.methods != nil
+}
+
+// rival returns nil if the router sends a request to the endpoint, and otherwise the paths that go elsewhere with it.
+func (p endpoint) rival(rt *router.Router, q router.Probe, method, path string) *overlap.Set {
+	switch c := rt.Find(q, method, path); {
+	case c == nil:
+		return overlap.Path(resource.Pattern{Text: path, Fixed: true})
+	case c.Route != p.route || c.Host != p.host || c.Pattern().Text != p.pattern().Text:
+		return overlap.Path(*c.Pattern())
+	}
+	return nil
+}
+
+// commonMethods returns the methods that both routes serve, GET before HEAD. For two routes that serve all,
+// it is "*", which a router treats as a method that no route names.
+func commonMethods(a, b *resource.Route) []string {
+	methods := slices.Concat(a.Methods, b.Methods)
+	if slices.Contains(methods, http.MethodGet) {
+		methods = append(methods, http.MethodHead)
+	}
+	serves := func(r *resource.Route, m string) bool {
+		return r.Answers(m) || m == http.MethodHead && r.Answers(http.MethodGet)
+	}
+	slices.Sort(methods)
+	return slices.DeleteFunc(slices.Compact(methods), func(m string) bool { return !serves(a, m) || !serves(b, m) })
+}
+
+// describePaths names the narrower pattern, or gives an example if the patterns overlap only in part.
+func (t takeover) describePaths(example string) string {
+	from, to, budget := overlap.Path(t.from.pattern()), overlap.Path(t.to.pattern()), overlap.Budget(baseBudget/maxOpenings)
+	switch {
+	case to.Within(from, &budget):
+		return t.to.route.Resource.Paths[t.to.index]
+	case from.Within(to, &budget):
+		return t.from.route.Resource.Paths[t.from.index]
+	}
+	return fmt.Sprintf("%s, for example %q,", t.to.route.Resource.Paths[t.to.index], example)
+}

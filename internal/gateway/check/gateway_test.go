@@ -1,0 +1,24 @@
+package check
+
+import (
+	"testing"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
+)
+
+// following returns a gateway that follows a store with so many routes, and a writer that checks changes against it.
+func following(tb testing.TB, routes int) (*gateway.Gateway, *change.Writer) {
+	tb.Helper()
+	g, store := newGateway(), gatewaytest.Store(tb, routes)
+	gatewaytest.Follow(tb, g.Load, store)
+	return g, &change.Writer{Store: store, Code: Changes{g}}
+}
+
+func newGateway() *gateway.Gateway {
+	return gateway.New(js.Options{}, gateway.Options{Logger: zap.NewNop()})
+}

@@ -1,0 +1,187 @@
+package check
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// gather collects the changed resources, and the routes and modules that they affect.
+func (c *checker) gather(r *state.Reader) error {
+	c.changed, c.programs = map[resource.Key]bool{}, map[routeEntry]*js.Program{}
+	for _, ch := range c.changes {
+		if user, ok := ch.Object.(resource.PolicyHolder); ok && user.Validate() == nil && len(user.Steps()) > 0 {
+			c.users = append(c.users, user)
+		}
+		if ch.Object != nil && gateway.Routed(ch.Target().Kind) {
+			c.changed[ch.Target()] = true
+		}
+		switch obj := ch.Object.(type) {
+		case *resource.Module:
+			c.put = append(c.put, obj)
+			c.modules[obj.Key()] = obj
+		case *resource.Service:
+			if obj.Validate() == nil && obj.Proxy != nil {
+				c.proxies = append(c.proxies, obj)
+			}
+		case *resource.Route:
+			c.routes[obj.Key()] = obj
+		case nil:
+			if ch.Key.Kind == "route" {
+				c.routes[ch.Key] = nil
+			}
+		}
+	}
+	for _, m := range c.put {
+		for source, err := range r.Referrers(m.Key()) {
+			if err != nil {
+				return err
+			}
+			if _, known := c.routes[source]; known || source.Kind != "route" {
+				continue
+			}
+			route, _, err := state.Load[*resource.Route](r, source)
+			if err != nil {
+				return err
+			}
+			c.routes[source] = route
+		}
+	}
+	if err := c.gatherImportable(r); err != nil {
+		return err
+	}
+	for _, route := range c.routes {
+		if route == nil || route.Validate() != nil || len(route.Entries()) == 0 {
+			continue
+		}
+		c.touched = append(c.touched, route)
+		for _, name := range slices.Concat(route.Entries(), route.Modules) {
+			key := resource.Key{Kind: "module", Namespace: route.Namespace, Name: name}
+			if err := c.loadModule(r, key); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
+	if c.modules[key] != nil {
+		return nil
+	}
+	m, _, err := state.Load[*resource.Module](r, key)
+	if m != nil { // a missing module is reported elsewhere
+		c.modules[key] = m
+	}
+	return err
+}
+
+// gatherRuns collects the runs of the resources that change. That of a route has the policies of its namespace
+// and its service, too.
+func (c *checker) gatherRuns(r *state.Reader) error {
+	known := map[resource.Key]resource.PolicyHolder{}
+	c.holders = known
+	for _, ch := range c.changes {
+		if user, ok := ch.Object.(resource.PolicyHolder); ok {
+			known[user.Key()] = user
+		}
+	}
+	find := func(key resource.Key) (resource.PolicyHolder, error) {
+		if user, ok := known[key]; ok {
+			return user, nil
+		}
+		user, _, err := state.Load[resource.PolicyHolder](r, key) // a missing one is reported elsewhere
+		known[key] = user
+		return user, err
+	}
+	for _, ch := range c.changes {
+		user, ok := ch.Object.(resource.PolicyHolder)
+		if !ok || user.Validate() != nil {
+			continue
+		}
+		chain := []resource.PolicyHolder{user}
+		if route, ok := user.(*resource.Route); ok {
+			before, err := find(resource.Key{Kind: "namespace", Name: route.Namespace})
+			if err != nil {
+				return err
+			}
+			chain = []resource.PolicyHolder{before, user}
+			if route.Service != "" {
+				after, err := find(resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service})
+				if err != nil {
+					return err
+				}
+				chain = append(chain, after)
+			}
+		}
+		c.runs = append(c.runs, newRun(user, chain))
+	}
+	return nil
+}
+
+// gatherShared collects the namespaces and services with module steps that change, that a changed route uses, or whose
+// modules change. It follows gatherRuns.
+func (c *checker) gatherShared(r *state.Reader) error {
+	for _, ch := range c.changes {
+		if ch.Object == nil {
+			c.holders[ch.Key] = nil
+		}
+	}
+	for _, m := range c.put {
+		for source, err := range r.Referrers(m.Key()) {
+			if _, known := c.holders[source]; err == nil && !known && source.Kind != "route" {
+				c.holders[source], _, err = state.Load[resource.PolicyHolder](r, source)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	maps.DeleteFunc(c.holders, func(key resource.Key, holder resource.PolicyHolder) bool {
+		return key.Kind == "route" || holder == nil || resource.ModuleUses(holder) == nil || holder.Validate() != nil
+	})
+	c.shared = slices.SortedFunc(maps.Values(c.holders), func(a, b resource.PolicyHolder) int {
+		return strings.Compare(a.Key().String(), b.Key().String())
+	})
+	for _, holder := range c.shared {
+		for _, ref := range resource.ModuleUses(holder) {
+			if err := c.loadModule(r, ref.Target); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// gatherImportable reads what modules with a schedule can import.
+func (c *checker) gatherImportable(r *state.Reader) error {
+	c.importable = map[string]map[string]*resource.Module{}
+	for _, m := range c.put {
+		if m.Schedule == "" || c.importable[m.Namespace] != nil {
+			continue
+		}
+		all := map[string]*resource.Module{}
+		for rec, err := range r.List("module", m.Namespace) {
+			if err != nil {
+				return err
+			}
+			obj, err := rec.Object()
+			if err != nil {
+				return err
+			}
+			all[rec.Key.Name] = obj.(*resource.Module)
+		}
+		c.importable[m.Namespace] = all
+	}
+	for _, m := range c.put {
+		if all := c.importable[m.Namespace]; all != nil {
+			all[m.Name] = m
+		}
+	}
+	return nil
+}

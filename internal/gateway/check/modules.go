@@ -1,0 +1,168 @@
+package check
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// routeEntry is a module whose hooks run on a route.
+type routeEntry struct {
+	route  *resource.Route
+	module string
+}
+
+func (c *checker) compile(modules []*resource.Module) (*js.Program, error) {
+	return c.engine.Compile(c.ctx, script.Sources(modules), c.options.Limits)
+}
+
+// compileModules checks each changed module by itself.
+func (c *checker) compileModules() {
+	for _, m := range c.put {
+		if m.Validate() != nil {
+			c.bad[m.Key()] = true // reported elsewhere
+			continue
+		}
+		warning, err := c.engine.Check(c.ctx, script.Source(m), c.options.Limits)
+		if warning != "" {
+			c.warn("module %s: %s", m.Name, warning)
+		}
+		if err != nil {
+			c.bad[m.Key()] = true
+			c.rejectCode(m.Key(), "payload", "", err)
+		}
+		for _, warning := range c.engine.MissingGlobals(script.Source(m)) {
+			c.warn("module %s: %s", m.Name, warning)
+		}
+	}
+}
+
+// compileScheduled compiles the modules that have a schedule as they will run.
+func (c *checker) compileScheduled() {
+	for _, m := range c.put {
+		if m.Schedule == "" || c.bad[m.Key()] {
+			continue
+		}
+		prog, err := c.compile(script.WithOthers(m, c.importable[m.Namespace]))
+		if err == nil && !prog.Has(hook.Scheduled) {
+			c.reject(m.Key(), resource.Invalid("schedule", m.Schedule, "requires the module to export a scheduled function"))
+		}
+		c.rejectCode(m.Key(), "payload", "", err)
+	}
+}
+
+// compileShared checks the module steps of namespaces and services.
+func (c *checker) compileShared() {
+	c.alone = map[resource.Key]*js.Program{}
+	for _, holder := range c.shared {
+		key, refs := holder.Key(), resource.ModuleUses(holder)
+		for i, step := range holder.Steps() {
+			if step.Module == "" {
+				continue
+			}
+			ref := refs[0]
+			refs = refs[1:]
+			if c.modules[ref.Target] == nil || c.bad[ref.Target] {
+				continue
+			}
+			prog, err := c.compile([]*resource.Module{c.modules[ref.Target]})
+			if err == nil {
+				c.alone[ref.Target], err = prog, script.FitsAround(prog)
+			}
+			switch {
+			case !c.changed[key] && !c.changed[ref.Target]:
+			case err == nil:
+				c.checkOptions(key, ref.Target, i, prog, step.Options)
+			case c.changed[key]:
+				c.rejectCode(key, ref.Field, "", err)
+			default:
+				c.rejectCode(ref.Target, "payload", fmt.Sprintf("breaks %s %s: ", key.Kind, key.Name), err)
+			}
+		}
+	}
+}
+
+// compileRoutes checks that the modules of each touched route work together.
+func (c *checker) compileRoutes() {
+	for _, route := range c.touched {
+		for i, step := range route.Steps() {
+			if step.Module == "" {
+				continue
+			}
+			field := fmt.Sprintf("use[%d].module", i)
+			if _, prog := c.bundle(route, field, step.Module); prog != nil {
+				c.rejectCode(route.Key(), field, "", script.FitsAround(prog))
+				c.checkOptions(route.Key(), c.culprit(route), i, prog, step.Options)
+			}
+		}
+		if len(route.Modules) > 0 {
+			if modules, prog := c.bundle(route, "modules", route.Modules[0]); prog != nil {
+				c.routeWarnings(route, modules, prog)
+			}
+		}
+	}
+}
+
+// bundle compiles an entry of a route with what it can import. After an error, also an earlier one, it returns nil.
+func (c *checker) bundle(route *resource.Route, field, entry string) ([]*resource.Module, *js.Program) {
+	names := route.Bundle(entry)
+	modules := make([]*resource.Module, len(names))
+	for i, name := range names {
+		modules[i] = c.modules[resource.Key{Kind: "module", Namespace: route.Namespace, Name: name}]
+		if modules[i] == nil || c.bad[modules[i].Key()] {
+			return nil, nil
+		}
+	}
+	prog, err := c.compile(modules)
+	switch {
+	case err == nil:
+		c.programs[routeEntry{route, entry}] = prog
+		return modules, prog
+	case c.changed[route.Key()]:
+		c.rejectCode(route.Key(), field, "", err)
+	default:
+		c.rejectCode(c.culprit(route), "payload", fmt.Sprintf("breaks route %s: ", route.Name), err)
+	}
+	return nil, nil
+}
+
+// culprit is the module whose change touches a route.
+func (c *checker) culprit(route *resource.Route) resource.Key {
+	for _, m := range c.put {
+		if m.Namespace == route.Namespace && slices.Contains(slices.Concat(route.Entries(), route.Modules), m.Name) {
+			return m.Key()
+		}
+	}
+	return route.Key()
+}
+
+// checkOptions checks the options of a holder's i-th step against the schema of its module. The errors belong to the
+// holder if that changes, and otherwise to the culprit, a module.
+func (c *checker) checkOptions(holder, culprit resource.Key, i int, prog *js.Program, options json.RawMessage) {
+	reject := func(field, problem string) {
+		key, field := holder, fmt.Sprintf("use[%d].%s", i, field)
+		if !c.changed[key] {
+			field, problem, key = "payload", fmt.Sprintf("breaks %s %s: %s %s", holder.Kind, holder.Name, field, problem), culprit
+		}
+		c.reject(key, resource.Invalid(field, "", "%s", problem))
+	}
+	_, err := script.FillOptions(prog, options)
+	if _, noSchema := errors.AsType[script.SchemaError](err); noSchema {
+		reject("module", "exports options, which must be a JSON Schema: "+err.Error())
+		return
+	}
+	fields := resource.FieldErrors(err)
+	if err != nil && len(fields) == 0 {
+		reject("options", "cannot be checked: "+err.Error())
+	}
+	for _, fe := range fields {
+		reject("options"+strings.TrimPrefix(fe.Field, "data"), fe.Problem)
+	}
+}

@@ -1,0 +1,134 @@
+package check
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// run is the list of steps that requests pass because of a changed resource.
+type run struct {
+	of    resource.PolicyHolder
+	steps []resource.Step
+	names []string // of the steps, for messages
+}
+
+// newRun joins the steps of some resources, of which one changes. Others can be nil.
+func newRun(of resource.PolicyHolder, chain []resource.PolicyHolder) run {
+	out := run{of: of}
+	for _, user := range chain {
+		if user == nil {
+			continue
+		}
+		for _, step := range user.Steps() {
+			name := step.Policy
+			if step.Module != "" {
+				name = "module " + step.Module
+			}
+			if user != of {
+				name += " of " + user.Key().Kind + " " + user.Key().Name
+			}
+			out.steps, out.names = append(out.steps, step), append(out.names, name)
+		}
+	}
+	return out
+}
+
+// leads returns a function that reports whether a path has a route in the same namespace after the changes. It returns nil
+// unless of is a route.
+func (c *checker) leads(of resource.PolicyHolder) func(path string) bool {
+	own, ok := of.(*resource.Route)
+	if !ok {
+		return nil
+	}
+	namespace := own.Namespace
+	return func(path string) bool {
+		q := router.Probe{Host: draftRoute(own, nil).HostKeys()[0], When: [2]string{own.When}}
+		routes, changed := map[string]*router.Route{}, map[string]bool{}
+		for _, run := range c.runs {
+			if route, ok := run.of.(*resource.Route); ok && route.Namespace == namespace {
+				routes[route.Name], changed[route.Name] = draftRoute(route, nil), true
+			}
+		}
+		if found := routerOf(routes).Find(q, http.MethodGet, path); found != nil {
+			return true
+		}
+		if c.table.Namespaces[namespace] == nil {
+			return false
+		}
+		found := c.table.Namespaces[namespace].Router.Find(q, http.MethodGet, path)
+		return found != nil && !changed[found.Route.Resource.Name]
+	}
+}
+
+// caches reports whether a changed route has a cache.
+func (c *checker) caches(route *resource.Route) bool {
+	return slices.ContainsFunc(c.runs, func(r run) bool {
+		return r.of.Key() == route.Key() && slices.ContainsFunc(r.steps, func(step resource.Step) bool { return policyinfo.TraitsOf(step.Policy, step.Options).Caches })
+	})
+}
+
+// tryProxies creates the proxies of the changed services, and discards them.
+func (c *checker) tryProxies() {
+	if c.options.Proxies == nil {
+		return
+	}
+	for _, res := range c.proxies {
+		c.reject(res.Key(), upstream.TryProxy(c.options.Proxies, res))
+	}
+}
+
+// tryPolicies compiles the steps of the changed resources.
+func (c *checker) tryPolicies() {
+	if c.options.Policies == nil {
+		return
+	}
+	for _, user := range c.users {
+		for i, step := range user.Steps() {
+			c.reject(user.Key(), c.options.Policies.Try(fmt.Sprintf("use[%d]", i), step))
+		}
+	}
+}
+
+// checkConditions compiles the conditions of the changed routes.
+func (c *checker) checkConditions() {
+	for _, ch := range c.changes {
+		route, ok := ch.Object.(*resource.Route)
+		if !ok || route.When == "" || route.Validate() != nil || c.options.Policies == nil {
+			continue
+		}
+		warnings, err := c.options.Policies.TryCondition(route.When)
+		c.reject(route.Key(), err)
+		for _, warning := range warnings {
+			c.warn("route %s: when %s", route.Name, warning)
+		}
+	}
+}
+
+// stepWarnings reports what is probably unintended about the steps of the changed resources.
+func (c *checker) stepWarnings() {
+	if c.options.Policies == nil {
+		return
+	}
+	for _, run := range c.runs {
+		for _, warning := range c.options.Policies.Warnings(run.steps, run.names, c.leads(run.of)) {
+			c.warn("%s %s: %s", run.of.Key().Kind, run.of.Key().Name, warning)
+		}
+	}
+}
+
+// draftRoute prepares a route that is not stored for analysis.
+func draftRoute(route *resource.Route, steps []resource.Step) *router.Route {
+	r, _ := router.NewRoute(route, steps) // validation reports the error
+	return r
+}
+
+// routerOf returns a router of some routes, by name.
+func routerOf(routes map[string]*router.Route) *router.Router {
+	return router.New(routes, nil, nil, false)
+}

@@ -1,0 +1,129 @@
+package check
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// usageCheck finds the routes that would have a limit of tokens, but no step that reports them.
+type usageCheck struct {
+	stored  *gateway.Table
+	changed map[resource.Key]resource.PolicyHolder
+	steps   map[resource.Key]usageSteps
+}
+
+// usageSteps says whether a resource has steps with the traits NeedsUsage and ReportsUsage.
+type usageSteps struct{ needs, reports bool }
+
+// checkUsage checks the routes that the changes put, and those whose namespace or service they put.
+func (c *checker) checkUsage() {
+	u := usageCheck{c.table, map[resource.Key]resource.PolicyHolder{}, map[resource.Key]usageSteps{}}
+	var routes []*resource.Route
+	namespaces := map[string]bool{}
+	for _, ch := range c.changes {
+		holder, ok := ch.Object.(resource.PolicyHolder)
+		if ok && holder.Validate() != nil {
+			return // reported elsewhere
+		}
+		u.changed[ch.Target()] = holder
+		if route, isRoute := holder.(*resource.Route); isRoute {
+			routes = append(routes, route)
+		} else if ok && u.weakens(ch.Target()) {
+			namespaces[namespaceOf(ch.Target())] = true
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(namespaces)) {
+		if c.table.Namespaces[name] == nil {
+			continue
+		}
+		for _, p := range c.table.Namespaces[name].Routes {
+			if _, changed := u.changed[p.Resource.Key()]; !changed {
+				routes = append(routes, p.Resource)
+			}
+		}
+	}
+	slices.SortFunc(routes, func(a, b *resource.Route) int { return strings.Compare(a.Name, b.Name) })
+	reported := 0
+	for _, route := range routes {
+		if culprit, ok := u.unreported(route); ok && reported < maxUsageErrors {
+			reported++
+			c.reject(culprit, resource.Invalid("use", "",
+				"leaves route %s with a limit of tokens, but no step that counts them: add llm, or move the limit to the routes that have it", route.Name))
+		}
+	}
+}
+
+const maxUsageErrors = 10
+
+func namespaceOf(key resource.Key) string {
+	if key.Kind == "namespace" {
+		return key.Name
+	}
+	return key.Namespace
+}
+
+// weakens reports whether the change of a namespace or service can affect routes that do not change.
+func (u *usageCheck) weakens(key resource.Key) bool {
+	return u.of(key, nil).needs || usageOf(storedHolder(u.stored, key)).reports
+}
+
+// unreported reports whether a route has the problem, and returns the changed resource to which the error belongs.
+func (u *usageCheck) unreported(route *resource.Route) (culprit resource.Key, _ bool) {
+	var all usageSteps
+	for _, key := range []resource.Key{{Kind: "namespace", Name: route.Namespace}, {Kind: "service", Namespace: route.Namespace, Name: route.Service}, route.Key()} {
+		own := u.of(key, route)
+		all = usageSteps{all.needs || own.needs, all.reports || own.reports}
+		if u.changed[key] != nil {
+			culprit = key
+		}
+	}
+	return culprit, all.needs && !all.reports && culprit.Kind != ""
+}
+
+// of returns the steps of a resource after the changes.
+func (u *usageCheck) of(key resource.Key, route *resource.Route) usageSteps {
+	if key.Kind == "route" {
+		return usageOf(route)
+	}
+	steps, known := u.steps[key]
+	if !known {
+		holder, changed := u.changed[key]
+		if !changed {
+			holder = storedHolder(u.stored, key)
+		}
+		steps = usageOf(holder)
+		u.steps[key] = steps
+	}
+	return steps
+}
+
+// storedHolder returns a stored namespace or service, or nil.
+func storedHolder(stored *gateway.Table, key resource.Key) resource.PolicyHolder {
+	if stored.Namespaces[namespaceOf(key)] == nil {
+		return nil
+	}
+	n := stored.Namespaces[namespaceOf(key)]
+	if key.Kind == "namespace" {
+		return n.Resource
+	}
+	if s := n.Services[key.Name]; s != nil {
+		return s.Resource
+	}
+	return nil
+}
+
+func usageOf(holder resource.PolicyHolder) (all usageSteps) {
+	if holder == nil {
+		return all
+	}
+	for _, step := range holder.Steps() {
+		traits := policyinfo.TraitsOf(step.Policy, step.Options)
+		all = usageSteps{all.needs || traits.NeedsUsage, all.reports || traits.ReportsUsage}
+	}
+	return all
+}

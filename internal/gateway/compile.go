@@ -1,0 +1,126 @@
+package gateway
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// objects are the stored resources of one namespace.
+type objects struct {
+	namespace *resource.Namespace
+	services  map[string]*resource.Service
+	modules   map[string]*resource.Module
+	routes    map[string]*resource.Route
+}
+
+// compile compiles a namespace. It reuses the unchanged parts of prev, its previous version, which may be nil.
+func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespace, err error) {
+	defer func() { // pathtree panics on a pattern that was stored without validation
+		if r := recover(); r != nil {
+			err = fmt.Errorf("namespace %s: %v", objs.namespace.Name, r)
+		}
+	}()
+	n := &Namespace{
+		Resource: objs.namespace, Services: make(map[string]*upstream.Service, len(objs.services)), Routes: make(map[string]*Route, len(objs.routes)),
+	}
+	if prev == nil {
+		prev = &Namespace{unmatched: new(RouteStats)}
+	}
+	n.unmatched = prev.unmatched
+	for name, res := range objs.services {
+		before := prev.Services[name]
+		if before != nil && before.Resource == res {
+			n.Services[name] = before
+			continue
+		}
+		if n.Services[name], err = upstream.Compile(res, before); err != nil {
+			return nil, err
+		}
+	}
+	for name, route := range objs.routes {
+		before := prev.Routes[name]
+		if before.upToDate(route, n, objs) {
+			n.Routes[name] = before
+			continue
+		}
+		compiled, err := n.compileRoute(route, objs, bundles)
+		if err != nil {
+			return nil, err
+		}
+		compiled.stats = new(RouteStats)
+		if before != nil {
+			compiled.stats = before.stats
+		}
+		n.Routes[name] = compiled
+	}
+	for _, p := range n.Routes {
+		if p.When != nil {
+			n.conditions = append(n.conditions, p.When)
+		}
+	}
+	n.scheduled = scheduledOf(objs, prev, bundles)
+	n.cors = corsChain(n.Resource)
+	n.Router = router.New(n.Routes, prev.Routes, prev.Router, n.Resource.StrictPaths)
+	return n, nil
+}
+
+// upToDate reports whether p, which may be nil, is what compiling the route again would produce.
+func (p *Route) upToDate(route *resource.Route, n *Namespace, objs *objects) bool {
+	if p == nil || p.Resource != route || p.namespace != n.Resource || p.Service != n.Services[route.Service] {
+		return false
+	}
+	changed := func(m *resource.Module) bool { return m != objs.modules[m.Name] }
+	return !p.NeedsParams || !slices.ContainsFunc(slices.Concat(p.bundles()...), changed)
+}
+
+// compileRoute compiles one route.
+func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles script.Bundles) (_ *Route, err error) {
+	p := &Route{namespace: n.Resource, header: []string{route.Name}}
+	p.revision = rand.Uint64() //nolint:gosec // it only has to differ from earlier ones
+	p.Names = telemetry.Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service}
+	if route.Service != "" {
+		if p.Service = n.Services[route.Service]; p.Service == nil {
+			return nil, fmt.Errorf("route %s: service not found: %s", route.Name, route.Service)
+		}
+	}
+	if route.When != "" {
+		p.When = &Chain{Key: sha256.Sum256([]byte("when " + route.When)), When: route.When}
+	}
+	if p.Chain, err = newChain(objs, route, p.Service, bundles); err != nil {
+		return nil, err
+	}
+	if len(route.Modules) > 0 {
+		if p.modules, err = objs.bundle(route, route.Bundle(route.Modules[0])); err != nil {
+			return nil, err
+		}
+		p.Bundle, p.Names.Module = bundles.Get(p.modules), route.Modules[0]
+	}
+	var steps []resource.Step
+	if p.Chain != nil {
+		steps = p.Chain.Steps
+	}
+	if p.Route, err = router.NewRoute(route, steps); err != nil {
+		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
+	}
+	p.Owner, p.NeedsParams, p.BasePath = p, p.Bundle != nil || p.Chain.ScriptSteps() != nil, p.Service.HasBasePath()
+	return p, nil
+}
+
+// bundle returns the named modules for a route.
+func (objs *objects) bundle(route *resource.Route, names []string) ([]*resource.Module, error) {
+	modules := make([]*resource.Module, len(names))
+	for i, name := range names {
+		if modules[i] = objs.modules[name]; modules[i] == nil {
+			return nil, fmt.Errorf("route %s: module not found: %s", route.Name, name)
+		}
+	}
+	return modules, nil
+}

@@ -1,0 +1,54 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+)
+
+// An Observer sees a request that is about to be proxied, after all steps and hooks. It may wrap the body. The function
+// that it returns is called when the response has ended.
+type Observer func(to Copier, r *http.Request) (done func())
+
+// A Copier returns a transport that sends a request as its route would, but to another service of the namespace. No
+// policies or hooks run.
+type Copier func(ctx context.Context, service string) (http.RoundTripper, error)
+
+type observersKey struct{}
+
+// Observe returns r with one more observer. It is for the steps of a chain.
+func Observe(r *http.Request, o Observer) *http.Request {
+	others, _ := r.Context().Value(observersKey{}).([]Observer)
+	return r.WithContext(context.WithValue(r.Context(), observersKey{}, append(slices.Clip(others), o)))
+}
+
+// forward proxies a request of a route, and calls its observers.
+func (g *Gateway) forward(w http.ResponseWriter, r *http.Request, p *Route, x *upstream.Exchange, fw upstream.Forwarder) error {
+	var observers []Observer
+	if p.Chain != nil {
+		observers, _ = r.Context().Value(observersKey{}).([]Observer)
+	}
+	if observers == nil {
+		return x.Forward(w, r, fw)
+	}
+	to := func(ctx context.Context, name string) (http.RoundTripper, error) {
+		s, err := g.callable(ctx, p.Names.Namespace, name)
+		if err != nil {
+			return nil, err
+		}
+		return x.To(s), nil
+	}
+	r = r.WithContext(r.Context()) // a copy, whose body may be wrapped
+	done := make([]func(), len(observers))
+	for i, observe := range observers {
+		done[i] = observe(to, r)
+	}
+	defer func() {
+		for _, f := range done {
+			f()
+		}
+	}()
+	return x.Forward(w, r, fw)
+}

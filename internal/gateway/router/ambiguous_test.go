@@ -1,0 +1,169 @@
+package router
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
+)
+
+// guardedRoutes makes routes from lines of the form "name method pattern [strip] [key] [admin] [identify]".
+func guardedRoutes(t *testing.T, lines ...string) map[string]*Route {
+	t.Helper()
+	var routes []*resource.Route
+	for _, line := range lines {
+		words := strings.Fields(line)
+		r := &resource.Route{Name: words[0], Methods: words[1:2], Paths: words[2:3], Service: "s"}
+		for _, word := range words[3:] {
+			switch word {
+			case "strip":
+				r.StripPath = true
+			case "key":
+				r.Use = []byte(`[{"key-auth":{}}]`)
+			case "identify":
+				r.Use = []byte(`[{"identify":{}}]`)
+			case "admin":
+				r.Use = []byte(`[{"key-auth":{"tags":["admin"]}}]`)
+			}
+		}
+		routes = append(routes, r)
+	}
+	return testRoutes(t, routes...)
+}
+
+// routeOrStatus matches a request such as "/path" or "HEAD/path".
+func routeOrStatus(t *testing.T, n *Router, request string) string {
+	t.Helper()
+	method, path, _ := strings.Cut(request, "/")
+	m, err := n.Match(gatewaytest.Request(t, cmp.Or(method, "GET"), "/"+path), nil)
+	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		return fmt.Sprint(se.Status)
+	}
+	return m.Route.Resource.Name
+}
+
+func TestAmbiguousPaths(t *testing.T) {
+	const tangled = "/a//b%2F..%2F/c%5C..%5C/d/..;/e/..%3B//f%2F%2F..%5C%5C../g"
+	tests := map[string]struct {
+		service string
+		routes  []string
+		want    map[string]string // results without and with strictPaths -> requests
+	}{
+		"guarded part of a public site": {
+			routes: []string{"open * /*", "admin GET /admin/* key", "login GET /admin/login"},
+			want: map[string]string{
+				"400/400": `//admin/x ///admin//x /admin%2Fx /%2fadmin/x /a/..%2Fadmin/x /a%2F%2e%2E%2Fadmin/x /.%2Fadmin/x /admin\x
+					/a/..%5cadmin/x /a/..;/admin/x /a/%2e.;v=1/admin;w/x /a/..%3B/admin/x /a//..%2Fadmin/x /a%2Fb/..%5Cadmin/x
+					//admin/..%2Fx //host/admin/x /a/..//admin/x HEAD//admin/x get/admin/x ` + tangled,
+				"open/400":    "/Admin/x /ADM%C4%B0N/x /admin /admin;v=1/x /;/admin/x //ADMIN;x /a/..%2FAdmin HEAD/Admin/x /ADMIN/LOGIN",
+				"open/open":   "/ /a//b /a%2Fb /a/..%2Fb /a;b /A/ /administrator /a/admin/x /admin%252Fx POST//admin/x //admin/login HEAD/admin/login",
+				"admin/admin": "/admin/x /admin//x /%61dmin/X/ /admin/..%2Fx HEAD/admin/x",
+				"login/login": "/admin/login",
+			},
+		},
+		"public part of a guarded site": {
+			routes: []string{"site * /* key", "health GET /health", "files GET /Files/*"},
+			want: map[string]string{
+				"health/health": "/health",
+				"files/files":   "/Files/ /Files/A/ /Files//a /Files/a%2Fb /Files/a;b",
+				"site/site":     "/health/ /HEALTH //health HEAD/health " + tangled,
+				"400/400":       `/Files/..%2Fx /Files/..\x /Files/..;/x`,
+			},
+		},
+		"letter case and slashes of patterns": {
+			routes: []string{"open * /*", "a * /Users/{id}/Keys key", "b * /dir/ key", "c * /r/{n}.pdf key", "d * /o/{id:[A-F]+} key", "e * /über key"},
+			want: map[string]string{
+				"open/400":  "/users/7/keys /Users/7/Keys/ /dir /r/a.b.PDF /r/a.pdf/ /r/a.pdf;.png /r/a.pdf;/x /o/ab /%C3%9Cber",
+				"open/open": "/users/7 /dir/x /r/a.png /o/xy",
+			},
+		},
+		"list beside its items": {
+			routes: []string{"list * /a", "item * /a/* key", "closed * /b key", "below * /b/*"},
+			want:   map[string]string{"list/list": "/a", "below/400": "/b/", "below/below": "/b/c"},
+		},
+		"options of guards": {
+			routes: []string{"site * /* key", "same * /same/* key", "admin * /admin/* admin"},
+			want:   map[string]string{"site/site": "//same/x /SAME/x", "400/400": "//admin/x"},
+		},
+		"identity headers without a guard": {
+			routes: []string{"open * /*", "shop GET /shop/* identify", "cart GET /shop/cart identify"},
+			want:   map[string]string{"400/400": "//shop/x", "open/400": "/Shop/x", "shop/shop": "HEAD/shop/x /shop//cart"},
+		},
+		"HEAD on the same pattern": {
+			routes: []string{"head HEAD /a/*", "get GET /a/* key"},
+			want:   map[string]string{"head/head": "HEAD/a/x HEAD/a//X/"},
+		},
+		"stripPath": {
+			routes: []string{"api * /api/* strip", "a * /api/admin/* key", "v * /v* strip", "b * /v/admin/* key"},
+			want: map[string]string{
+				"400/400": "/api//admin/x /api/..%2Fadmin/x /api/..%2F..%2Fadmin/x /vadmin/x /v../admin/x",
+				"api/api": "/api/a//b /api/a/..%2Fb", "v/v": "/v /vx /v/x",
+			},
+		},
+		"service with a path": {
+			service: "/v1", routes: []string{"open * /*", "pub * /pub/* strip", "admin * /admin/* key"},
+			want: map[string]string{"400/400": "/..%2Fv1/admin/x /pub/..%2Fprivate", "open/open": "/a/..%2Fb"},
+		},
+		"no/guards": {
+			service: "/v1", routes: []string{"open * /*", "admin GET /admin/*"},
+			want: map[string]string{"open/open": "//admin/x /Admin/x /..%2Fx HEAD/admin/x " + tangled},
+		},
+	}
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			routes := guardedRoutes(t, tt.routes...)
+			for _, r := range routes {
+				r.BasePath = tt.service != ""
+			}
+			plain := New(routes, nil, nil, false)
+			strict := New(routes, routes, plain, true)
+			for want, requests := range tt.want {
+				for request := range strings.FieldsSeq(requests) {
+					if got := routeOrStatus(t, plain, request) + "/" + routeOrStatus(t, strict, request); got != want {
+						t.Errorf("%s: %s, want %s", request, got, want)
+					}
+				}
+			}
+		})
+	}
+}
+
+// Guards that a route gains or loses apply at once, and leave the previous table as it was.
+func TestAmbiguityFollowsChanges(t *testing.T) {
+	var versions []*Router
+	var n *Router
+	var before map[string]*Route
+	for _, guard := range []string{"", "key", ""} {
+		routes := guardedRoutes(t, "open * /*", "admin * /admin/* "+guard)
+		n, before = New(routes, before, n, true), routes
+		versions = append(versions, n)
+	}
+	for i, want := range []string{"open", "400", "open"} {
+		if got := routeOrStatus(t, versions[i], "//Admin/x"); got != want {
+			t.Errorf("version %d: %s, want %s", i, got, want)
+		}
+	}
+	if len(n.guards) > 0 {
+		t.Errorf("guards left: %v", n.guards)
+	}
+}
+
+func TestOrdinaryPathsAllocateNothing(t *testing.T) {
+	rt := New(guardedRoutes(t, "open * /*", "admin * /admin/* key", "pdf * /r/{name}.pdf key"), nil, nil, true)
+	b := rt.searchBy(Probe{}) // the race detector empties pools at random
+	for _, path := range []string{"/", "/Users/AbC/", "/admin/x", "/r/a.b.pdf", "/r/A.b.png"} {
+		if allocs := testing.AllocsPerRun(100, func() {
+			c := b.lookup("GET", path)
+			if err := b.checkAmbiguity(&Match{Route: c.Route, Path: path}, c, "GET", path); err != nil {
+				t.Fatal(err)
+			}
+		}); allocs > 0 {
+			t.Errorf("%s: %v allocations", path, allocs)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package router
+
+import (
+	"errors"
+	"net/http"
+	"regexp"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+type Evaluator interface {
+	// Holds evaluates the condition of a route, without changing the request. An error that is no *StatusError means 500.
+	Holds(route *Route, r *http.Request, as Reading) (bool, error)
+}
+
+// Reading is how a condition sees a request.
+type Reading struct {
+	// Method and Path replace those of the request, unless they are empty.
+	Method, Path string
+	// Params are those of the route's pattern, if the condition reads any.
+	Params []urlpath.Param
+}
+
+// condition is the field when of a route.
+type condition struct {
+	path         *pathCondition // nil if it does not read the path
+	readsParams  bool
+	readsHeaders bool
+}
+
+// readsHeaders finds the matchers and placeholders for what a CORS preflight lacks.
+var readsHeaders = regexp.MustCompile(`header(_regexp)?\s*\(|\{(http\.request\.)?(header|cookie)\.`)
+
+func newCondition(when string) *condition {
+	if when == "" {
+		return nil
+	}
+	c := &condition{
+		readsParams:  resource.PathParams(when) != nil,
+		readsHeaders: readsHeaders.MatchString(quotedString.ReplaceAllString(when, "''")),
+	}
+	if readsPath.MatchString(quotedString.ReplaceAllString(when, "''")) {
+		c.path = newPathCondition(Guard{When: when})
+	}
+	return c
+}
+
+func conditionFailure(route *resource.Route, err error) *httpmsg.StatusError {
+	status := http.StatusInternalServerError
+	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		status, err = se.Status, se.Err
+	}
+	return httpmsg.Errorf(status, "route %s: when: %w", route.Name, err)
+}

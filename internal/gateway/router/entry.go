@@ -1,0 +1,120 @@
+package router
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Entry is a pattern of a route on one of its hosts.
+type Entry struct {
+	Route   *Route
+	Host    HostKey
+	Index   int // in the paths of the route
+	matcher *pathtree.Pattern
+	folded  func() *pathtree.Pattern // only for routes with guards; compiled on first use
+}
+
+func (c *Entry) Pattern() *resource.Pattern { return &c.Route.Patterns[c.Index] }
+
+// compareReach orders entries that match the same request by host, then by pattern.
+func compareReach(a, b *Entry) int {
+	return cmp.Or(a.Host.Compare(b.Host), pathtree.Compare(a.matcher, b.matcher))
+}
+
+// Compare is compareReach, followed by the order of conditions: by the route's name, and no condition last.
+func Compare(a, b *Entry) int {
+	order := cmp.Or(compareReach(a, b), compareBools(a.Route.condition == nil, b.Route.condition == nil))
+	if order != 0 || a.Route.condition == nil {
+		return order
+	}
+	return cmp.Or(cmp.Compare(a.Route.Resource.Name, b.Route.Resource.Name), a.Index-b.Index)
+}
+
+// precedes reports whether c wins a request that both entries match. They have the same host and no condition.
+func (c *Entry) precedes(other *Entry) bool {
+	if order := pathtree.Compare(c.matcher, other.matcher); order != 0 {
+		return order < 0
+	}
+	if c.Route == other.Route || c.Pattern().Equivalent(*other.Pattern()) {
+		return compareEntries(c, other) < 0
+	}
+	// Equally specific, such as two regular expressions. Stored routes rely on this arbitrary order.
+	return compareEntries(c, other) > 0
+}
+
+// compareEntries orders entries that fit a request equally; the first wins. The store rejects two routes with the same
+// method and pattern, with two exceptions: a route may name a method that another has through "*", and older releases
+// stored different spellings of one pattern.
+func compareEntries(a, b *Entry) int {
+	return cmp.Or(
+		compareBools(a.Route.Resource.AnyMethod(), b.Route.Resource.AnyMethod()),
+		compareBools(a.Pattern().Respelled, b.Pattern().Respelled), // earlier versions found it only if it was not
+		cmp.Compare(a.Route.Resource.Name, b.Route.Resource.Name),
+		cmp.Compare(a.Index, b.Index),
+	)
+}
+
+func compareBools(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
+
+// unusual are the methods that a route names beside the usual ones.
+func unusual(route *resource.Route) (methods []string) {
+	for _, m := range route.Methods {
+		if m != "*" && !slices.Contains(resource.Methods, m) {
+			methods = append(methods, m)
+		}
+	}
+	return methods
+}
+
+// namedMethods are the methods that routes name beside the usual ones.
+func namedMethods[R routable](routes map[string]R) []string {
+	found := map[string]bool{}
+	for _, p := range routes {
+		for _, m := range unusual(p.self().Resource) {
+			found[m] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(found))
+}
+
+// clashes lists the method and pattern pairs that several routes have. Only an older release can have stored them, with
+// one pattern written with escapes.
+func clashes[R routable](routes map[string]R) []string {
+	respelled := false
+	for _, p := range routes {
+		respelled = respelled || slices.ContainsFunc(p.self().Patterns, func(pattern resource.Pattern) bool { return pattern.Respelled })
+	}
+	if !respelled {
+		return nil
+	}
+	owners := map[string][]string{}
+	for name, p := range routes {
+		for _, c := range p.self().Resource.Claims() {
+			if !slices.Contains(owners[c.Token], name) {
+				owners[c.Token] = append(owners[c.Token], name)
+			}
+		}
+	}
+	var found []string
+	for token, names := range owners {
+		if len(names) > 1 {
+			slices.Sort(names)
+			found = append(found, token+": "+strings.Join(names, ", "))
+		}
+	}
+	slices.Sort(found)
+	return found
+}

@@ -1,0 +1,44 @@
+package router
+
+import (
+	"slices"
+	"strings"
+)
+
+// HostKey is a host of a route: a canonical name, or the suffix of a wildcard, which begins with a dot.
+type HostKey string
+
+// AnyHost is the key of routes without hosts.
+const AnyHost HostKey = ""
+
+func (k HostKey) Exact() bool { return k != AnyHost && k[0] != '.' }
+
+// Covers reports whether k matches every host that other matches.
+func (k HostKey) Covers(other HostKey) bool {
+	return k == other || !k.Exact() && strings.HasSuffix(string(other), string(k))
+}
+
+// Compare orders keys that match the same host by precedence. A name is longer than the wildcards that match it.
+func (k HostKey) Compare(other HostKey) int { return len(other) - len(k) }
+
+// String returns the key as a route writes it, or "" for any host.
+func (k HostKey) String() string {
+	if k == AnyHost || k.Exact() {
+		return string(k)
+	}
+	return "*" + string(k)
+}
+
+var anyHosts = []HostKey{AnyHost}
+
+// HostKeys returns at least one key.
+func (p *Route) HostKeys() []HostKey {
+	if p.hosts == nil {
+		return anyHosts
+	}
+	return p.hosts
+}
+
+func (p *Route) HasHost(host HostKey) bool {
+	return slices.ContainsFunc(p.HostKeys(), func(k HostKey) bool { return k.Covers(host) })
+}

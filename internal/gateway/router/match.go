@@ -1,0 +1,166 @@
+package router
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// Match is a route, and how a request fits its pattern.
+type Match struct {
+	Route  *Route
+	Params []urlpath.Param // only with NeedsParams
+	Path   string          // escaped, without dot segments
+	// Rejection is set for a CORS preflight or a PURGE, which only asks about a request of the route. It is the
+	// response unless a step responds.
+	Rejection *httpmsg.StatusError
+
+	rest      string // what the wildcard matched, in the form of Path
+	stripped  int    // length of the prefix of Path that stripPath or rewrite replaces before a wildcard
+	rewritten string // the result of the route's rewrite, escaped
+	wildcard  bool
+	strict    bool // strictPaths of the namespace
+}
+
+// UpstreamPath returns the escaped path after stripPath or rewrite. slash reports that a lone slash must be kept, as
+// the pattern /a* does with that of /a/.
+func (m *Match) UpstreamPath() (path string, slash bool) {
+	switch {
+	case m.rewritten != "":
+		return m.rewritten, false
+	case !m.Route.Resource.StripPath:
+		return m.Path, false
+	case m.wildcard:
+		return m.rest, m.Path[m.stripped:] == "/"
+	}
+	return "", false
+}
+
+// Match finds the route of a request. The error is an *httpmsg.StatusError: 404, 405, that of a condition, or 400 if the
+// path is ambiguous or its dot segments lead out of the pattern.
+func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
+	path := urlpath.Normal(r.URL)
+	if path == "" || path[0] != '/' {
+		return Match{}, httpmsg.Errorf(http.StatusNotFound, "path %q does not begin with a slash", path)
+	}
+	s := rt.searchFor(r, conditions)
+	defer s.release()
+	m, err := s.match(httpmsg.Method(r), path)
+	if s.err != nil {
+		return Match{}, s.err
+	}
+	return m, err
+}
+
+func (s *search) match(method, path string) (Match, error) {
+	r, escaped := s.request, s.request.URL.EscapedPath()
+	c := s.lookup(method, path)
+	if c == nil {
+		refusal := s.noMatch(method, path)
+		route := s.askedAbout(path)
+		if route == nil {
+			return Match{}, refusal
+		}
+		return Match{Route: route, Rejection: refusal}, nil
+	}
+	if s.preflight && c.Route.Resource.AnyMethod() {
+		// A route for all methods must not take the preflight of a request that another route will serve.
+		if route := s.askedAbout(path); route != nil && route != c.Route && route.preflights {
+			return Match{Route: route, Rejection: httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)}, nil
+		}
+		s.lookup(method, path) // checkAmbiguity continues from the last lookup
+	}
+	if urlpath.HasDots(escaped) {
+		escaped = urlpath.Clean(escaped)
+		path = urlpath.Normalize(escaped)
+		if s.reading = urlpath.Value(path); s.lookup(method, path) != c {
+			return Match{}, httpmsg.Errorf(http.StatusBadRequest, "path %q escapes %s", path, c.Pattern().Text)
+		}
+		s.reading = ""
+		urlpath.Set(r.URL, escaped) // scripts decide by the path that the upstream gets
+	}
+	m := Match{Route: c.Route, Path: escaped, wildcard: c.matcher.Wildcard(), strict: s.strict}
+	if err := m.capture(s, c, path); err != nil {
+		return Match{}, err
+	}
+	if len(s.guards) > 0 {
+		if err := s.checkAmbiguity(&m, c, method, path); err != nil {
+			return Match{}, err
+		}
+	}
+	return m, nil
+}
+
+// capture keeps the values of the wildcard and the parameters, if the route uses them.
+func (m *Match) capture(s *search, c *Entry, path string) error {
+	strips := m.wildcard && m.Route.Resource.StripPath
+	if !strips && !m.Route.NeedsParams && m.Route.template == nil {
+		return nil
+	}
+	s.matches(c.matcher, path)
+	if strips {
+		m.strip(urlpath.Last(m.Path, len(urlpath.Value(s.values[len(s.values)-1]))))
+	}
+	if m.Route.NeedsParams {
+		m.Params = paramsOf(c.matcher, s.values)
+	}
+	if m.Route.template != nil {
+		return m.rewrite(c.matcher, path, s.values)
+	}
+	return nil
+}
+
+func paramsOf(pattern *pathtree.Pattern, values []string) []urlpath.Param {
+	params := make([]urlpath.Param, len(values))
+	for i, value := range values {
+		params[i] = urlpath.Param{Name: pattern.Name(i), Value: urlpath.Value(value)}
+	}
+	return params
+}
+
+// askedAbout returns the route that a CORS preflight or a PURGE refers to, if it has steps, one of which may respond.
+func (s *search) askedAbout(path string) *Route {
+	var method string
+	switch s.request.Method {
+	case http.MethodOptions:
+		method = s.request.Header.Get("Access-Control-Request-Method")
+	case "PURGE":
+		method = http.MethodGet
+	}
+	if method == "" {
+		return nil
+	}
+	if c := s.lookup(method, path); c != nil && len(c.Route.Steps) > 0 {
+		return c.Route
+	}
+	return nil
+}
+
+// noMatch returns 405 if the path has routes for other methods, and otherwise 404.
+func (s *search) noMatch(method, path string) *httpmsg.StatusError {
+	defer func(err error) { s.err = err }(s.err) // the conditions of other methods cannot fail the request
+	allow := s.allowed(path)
+	if allow == nil {
+		return httpmsg.Errorf(http.StatusNotFound, "no route for %s", path)
+	}
+	err := httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)
+	err.Allow = allow
+	return err
+}
+
+// allowed returns the sorted methods for which a path has a route.
+func (s *search) allowed(path string) (allow []string) {
+	for _, methods := range [...][]string{resource.Methods, s.Methods} {
+		for _, m := range methods {
+			if s.lookup(m, path) != nil {
+				allow = append(allow, m)
+			}
+		}
+	}
+	slices.Sort(allow)
+	return allow
+}

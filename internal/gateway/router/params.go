@@ -1,0 +1,54 @@
+package router
+
+import (
+	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// ParamReader finds the path parameters of requests for policies, so that routing need not capture them. The zero
+// value is ready to use.
+type ParamReader struct {
+	compiled sync.Map // of *pathtree.Pattern, by its text
+}
+
+// Param returns the decoded value of a parameter of the pattern that a request has matched, or "".
+func (pr *ParamReader) Param(m Match, name string) string {
+	value, _ := pr.find(m.Route, urlpath.Normalize(m.Path), name)
+	return value
+}
+
+// ParamIn is Param for another reading of the path. If the route does not match that, the value is the request's.
+func (pr *ParamReader) ParamIn(m Match, reading, name string) string {
+	if value, ok := pr.find(m.Route, reading, name); ok {
+		return value
+	}
+	return pr.Param(m, name)
+}
+
+func (pr *ParamReader) find(route *Route, path, name string) (value string, matched bool) {
+	if route == nil {
+		return "", false
+	}
+	s := searches.Get().(*search)
+	defer searches.Put(s)
+	var best *pathtree.Pattern
+	for _, source := range route.Resource.Paths {
+		stored, ok := pr.compiled.Load(source)
+		if !ok {
+			stored, _ = pr.compiled.LoadOrStore(source, pathtree.Compile(source))
+		}
+		p := stored.(*pathtree.Pattern)
+		if !s.matches(p, path) || best != nil && pathtree.Compare(p, best) >= 0 {
+			continue
+		}
+		best, value = p, ""
+		for i, found := range s.values {
+			if p.Name(i) == name {
+				value = urlpath.Value(found)
+			}
+		}
+	}
+	return value, best != nil
+}

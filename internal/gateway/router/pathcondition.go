@@ -1,0 +1,149 @@
+package router
+
+import (
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// CheckSkipped is called when the condition of a step is false for a request. If the step is a guard and the
+// condition is true for another reading of the path, it returns a 400 error. Otherwise /admin/..%2Fpublic/x would
+// avoid a guard with !path('/public/*'). holds evaluates the condition for another URL.
+func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) error {
+	if m.Route == nil || m.Route.pathConditions[step] == nil {
+		return nil
+	}
+	c := m.Route.pathConditions[step]
+	if escaped := u.EscapedPath(); escaped != m.Path { // an earlier step has rewritten it
+		m.Path, m.stripped = "/"+strings.TrimPrefix(escaped, "/"), 0
+	}
+	paths := []string{u.Path}
+	if m.ambiguous() {
+		readings, err := m.readings()
+		if err != nil {
+			return err
+		}
+		for _, reading := range readings {
+			normal := urlpath.Normalize(reading)
+			paths = append(paths, normal, keepDots(normal))
+		}
+	}
+	for _, p := range slices.Compact(paths) {
+		variants := [...]string{p, p, p, p}
+		if m.strict {
+			variants = c.spellings(p)
+		}
+		for _, variant := range slices.Compact(variants[:]) {
+			if variant != u.Path && holds(&url.URL{Path: variant, RawQuery: u.RawQuery}) {
+				return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: an upstream may read %q as %q, for which route %s requires %s",
+					m.Path, variant, m.Route.Resource.Name, c.guard)
+			}
+		}
+	}
+	return nil
+}
+
+// pathCondition describes the condition of a guard that depends on the path. Under strictPaths, a path is respelled
+// only toward the strings in the condition. Trying every spelling would reject /health for !path('/health').
+type pathCondition struct {
+	guard        Guard
+	withSlash    []string // lower-case paths that the condition names with a trailing slash, which is removed here
+	withoutSlash []string // the other paths that it names
+	words        []string // runs of letters in its strings, if it is case-sensitive
+}
+
+// readsPath finds the matchers and placeholders of the path. A false match only costs time.
+var readsPath = regexp.MustCompile(`path|uri|dir|file`)
+
+var quotedString = regexp.MustCompile(`'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`)
+
+var characterClass = regexp.MustCompile(`\[[^]]*]|\\+.`)
+
+// pathConditionsOf returns the conditions of a route's guards that may read the path, by index in the chain.
+func pathConditionsOf(p *Route) (conditions map[int]*pathCondition) {
+	for _, g := range p.Guards {
+		if !readsPath.MatchString(g.When) {
+			continue
+		}
+		if conditions == nil {
+			conditions = map[int]*pathCondition{}
+		}
+		for i, step := range p.Steps {
+			if step.When == g.When && step.Policy == g.Policy && step.Module == g.Module {
+				conditions[i] = newPathCondition(g)
+			}
+		}
+	}
+	return conditions
+}
+
+func newPathCondition(g Guard) *pathCondition {
+	c := &pathCondition{guard: g}
+	caseSensitive := strings.Contains(g.When, "path_regexp") || strings.Contains(g.When, "{") // path() is not
+	for _, quoted := range quotedString.FindAllString(g.When, -1) {
+		named := strings.ToLower(strings.Trim(quoted, `'"^$`))
+		if dir, ok := strings.CutSuffix(strings.TrimRight(named, ".*"), "/"); ok {
+			c.withSlash = append(c.withSlash, dir)
+		} else {
+			c.withoutSlash = append(c.withoutSlash, named)
+		}
+		if caseSensitive {
+			c.words = append(c.words, strings.FieldsFunc(characterClass.ReplaceAllString(quoted, " "), notLetter)...)
+		}
+	}
+	return c
+}
+
+func notLetter(r rune) bool { return !unicode.IsLetter(r) }
+
+// spellings returns a path with and without the letter case and the trailing slash that the condition names.
+func (c *pathCondition) spellings(p string) [4]string {
+	recased := c.recase(p)
+	return [...]string{p, recased, c.toggleSlash(p), c.toggleSlash(recased)}
+}
+
+// recase gives the words of a path the letter case that they have in the condition.
+func (c *pathCondition) recase(p string) string {
+	var recased []byte
+	for _, word := range c.words {
+		for i := 0; i+len(word) <= len(p); i++ {
+			if found := p[i : i+len(word)]; strings.EqualFold(found, word) && !slices.Contains(c.words, found) {
+				if recased == nil {
+					recased = []byte(p)
+				}
+				copy(recased[i:], word)
+			}
+		}
+	}
+	if recased == nil {
+		return p
+	}
+	return string(recased)
+}
+
+// toggleSlash removes a trailing slash unless the condition names the path with it, and adds one if the
+// condition names the path only with it.
+func (c *pathCondition) toggleSlash(p string) string {
+	bare, slash := strings.CutSuffix(p, "/")
+	names := func(glob string) bool {
+		if !strings.Contains(glob, "*") {
+			return strings.EqualFold(glob, bare)
+		}
+		ok, _ := path.Match(glob, strings.ToLower(bare)) // a regular expression may be no valid glob
+		return ok
+	}
+	switch named := slices.ContainsFunc(c.withSlash, names); {
+	case slash && !named && bare != "":
+		return bare
+	case !slash && named && !slices.ContainsFunc(c.withoutSlash, names):
+		return p + "/"
+	}
+	return p
+}

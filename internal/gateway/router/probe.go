@@ -1,0 +1,78 @@
+package router
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Probe stands for a request in analyses, which have none.
+type Probe struct {
+	Host HostKey   // a wildcard stands for a name that no route lists
+	When [2]string // the conditions that hold
+}
+
+// Holds implements [evaluator].
+func (q Probe) Holds(route *Route, _ *http.Request, _ Reading) (bool, error) {
+	return slices.Contains(q.When[:], route.Resource.When), nil
+}
+
+// searchBy starts the search for a probe. The caller must release it.
+func (rt *Router) searchBy(q Probe) *search {
+	s := searches.Get().(*search)
+	s.Router, s.conditions, s.host, s.preflight = rt, q, string(q.Host), false
+	return s
+}
+
+// Find returns the entry that serves a probe, or nil.
+func (rt *Router) Find(q Probe, method, path string) *Entry {
+	s := rt.searchBy(q)
+	defer s.release()
+	return s.lookup(method, path)
+}
+
+// Allowed returns the sorted methods for which a probe's path has a route.
+func (rt *Router) Allowed(q Probe, path string) []string {
+	s := rt.searchBy(q)
+	defer s.release()
+	return s.allowed(path)
+}
+
+// Lookup returns the entry that would serve r with the given method and normal path, or nil. It makes no checks.
+func (rt *Router) Lookup(r *http.Request, conditions Evaluator, method, path string) *Entry {
+	s := rt.searchFor(r, conditions)
+	defer s.release()
+	return s.lookup(method, path)
+}
+
+// Holds evaluates the condition of an entry's route for r with the given method and normal path.
+func (rt *Router) Holds(c *Entry, r *http.Request, conditions Evaluator, method, path string) (bool, error) {
+	s := rt.searchFor(r, conditions)
+	defer s.release()
+	return s.holds(c, method, path)
+}
+
+// VisitPrefix visits the entries of all hosts that may match a path with the given prefix.
+func (rt *Router) VisitPrefix(prefix string, visit func(*Entry)) {
+	rt.tree.VisitPrefix(prefix, visit)
+	for _, tree := range rt.hosts {
+		tree.VisitPrefix(prefix, visit)
+	}
+}
+
+// HasHosts reports whether any route has hosts.
+func (rt *Router) HasHosts() bool { return len(rt.hosts) > 0 }
+
+// EntryOf returns the entry by which a route has matched a request, or the request that this one asks about.
+func (rt *Router) EntryOf(p *Route, r *http.Request, conditions Evaluator, method, path string) *Entry {
+	s := rt.searchFor(r, conditions)
+	defer s.release()
+	for _, m := range slices.Concat([]string{method}, resource.Methods, rt.Methods, r.Header["Access-Control-Request-Method"]) {
+		if c := s.lookup(m, path); c != nil && c.Route == p {
+			return c
+		}
+	}
+	return &Entry{Route: p, matcher: pathtree.Compile(p.Resource.Paths[0])} // a condition has changed its result
+}

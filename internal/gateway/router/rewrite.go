@@ -1,0 +1,58 @@
+package router
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// strip records that rest, the escaped value of the wildcard, follows a slash in the upstream's path. With a pattern
+// such as /a*, rest may begin with that slash itself.
+func (m *Match) strip(rest string) {
+	m.stripped = len(m.Path) - len(rest)
+	if !strings.HasSuffix(m.Path[:m.stripped], "/") {
+		rest = strings.TrimPrefix(rest, "/")
+	}
+	m.rest = urlpath.Clean("/" + rest)
+}
+
+// rewrite fills in the route's template with the values as the client has escaped them. values are those of the pattern
+// in path, the normal form. The error is a 400 if a value could lead out of its place in the template.
+func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string) error {
+	// offset converts a position in the normal form to one in the escaped path.
+	offset := func(at int) int { return len(m.Path) - len(urlpath.Last(m.Path, len(urlpath.Value(path[at:])))) }
+	template := m.Route.template
+	var b strings.Builder
+	b.Grow(len(m.Route.Resource.Rewrite) + len(m.Path))
+	for n, name := range template.Params {
+		b.WriteString(template.Literals[n])
+		i := 0
+		for pattern.Name(i) != name { // validation has checked that it exists
+			i++
+		}
+		at := pattern.Offset(values, i)
+		start := offset(at)
+		value := m.Path[start:max(start, offset(at+len(values[i])))]
+		if i == len(values)-1 && pattern.Wildcard() && strings.HasSuffix(template.Literals[n], "/") {
+			if m.strip(value); !strings.HasSuffix(m.Path[:start], "/") {
+				value = strings.TrimPrefix(value, "/")
+			}
+		}
+		b.WriteString(value)
+	}
+	b.WriteString(template.Literals[len(template.Params)])
+	m.rewritten = b.String()
+	leaves := urlpath.HasDots(m.rewritten)
+	if !leaves && urlpath.Ambiguous(m.rewritten) {
+		readings, complete := urlpath.Readings(m.rewritten, true)
+		leaves = !complete || slices.ContainsFunc(readings, urlpath.GoesUp)
+	}
+	if leaves {
+		return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: %q becomes %q, in which an upstream may find dot segments", m.Path, m.rewritten)
+	}
+	return nil
+}

@@ -1,0 +1,51 @@
+package router
+
+import "github.com/dgate-io/caddy-dgate/internal/resource"
+
+// Route is what a [Router] needs to know about a route. It does not change once a router has it.
+type Route struct {
+	Resource *resource.Route
+	Steps    []resource.Step // of its namespace, its own, and of its service
+	Patterns []resource.Pattern
+	hosts    []HostKey // nil: all
+
+	// Owner is for the caller, to find the rest of the route.
+	Owner any
+	// NeedsParams makes a match capture the path parameters.
+	NeedsParams bool
+	// BasePath says that a URL of the service has a path, which a request must not leave.
+	BasePath bool
+
+	Guards      []Guard // in the order in which they run
+	Protections []Guard // what an ambiguous path must not avoid: Guards, then identity headers
+	RewriteKey  string  // equal for routes that rewrite the path in the same way; empty if this one does not
+
+	condition      *condition             // nil: none
+	template       *resource.Rewrite      // nil without rewrite
+	preflights     bool                   // whether a step responds to all CORS preflight requests
+	pathConditions map[int]*pathCondition // by index in Steps
+}
+
+// NewRoute prepares a route for matching. With an error, the result can still be analyzed, but not served.
+func NewRoute(route *resource.Route, steps []resource.Step) (*Route, error) {
+	p := &Route{Resource: route, Steps: steps, Patterns: make([]resource.Pattern, len(route.Paths)), condition: newCondition(route.When)}
+	for i, path := range route.Paths {
+		p.Patterns[i] = resource.ParsePattern(path)
+	}
+	for _, host := range route.HostPatterns() {
+		p.hosts = append(p.hosts, HostKey(host.Text))
+	}
+	p.setGuards()
+	p.pathConditions = pathConditionsOf(p)
+	if route.Rewrite == "" {
+		return p, nil
+	}
+	template, err := resource.ParseRewrite(route.Rewrite)
+	p.template = &template
+	return p, err
+}
+
+// routable is a *Route, or a type that embeds one.
+type routable interface{ self() *Route }
+
+func (p *Route) self() *Route { return p }

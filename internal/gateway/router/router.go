@@ -1,0 +1,131 @@
+// Package router finds the namespace of a host and the route of a request, and rejects paths that could avoid a guard.
+package router
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Router finds the route of a request in one namespace. It is immutable once in use, and shares most of its
+// tree with the router that it replaces. Paths are in the normal form of package urlpath.
+type Router struct {
+	tree    *pathtree.Tree[*Entry] // of the routes without hosts
+	hosts   map[HostKey]*pathtree.Tree[*Entry]
+	guards  map[Guard]int // how many routes have each guard
+	strict  bool          // strictPaths of the namespace
+	Methods []string      // nonstandard methods that routes name
+	Clashes []string      // method and pattern pairs that several routes have
+}
+
+// New returns the router of some routes, by name. If prev is not nil, it is the router of before, and only the routes
+// that differ from those are indexed again. strict is the namespace's strictPaths.
+func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Router {
+	rt := &Router{guards: map[Guard]int{}}
+	if prev != nil {
+		*rt = *prev
+	}
+	rt.hosts, rt.strict = maps.Clone(rt.hosts), strict
+	moved, gained := false, map[Guard]int{}
+	for name, old := range before {
+		if p, kept := routes[name]; !kept || p.self() != old.self() {
+			rt.remove(old.self())
+			for _, g := range old.self().Protections {
+				gained[g]--
+			}
+			moved = moved || !kept
+		}
+	}
+	for name, p := range routes {
+		if old, known := before[name]; !known || p.self() != old.self() {
+			rt.add(p.self())
+			for _, g := range p.self().Protections {
+				gained[g]++
+			}
+			moved = moved || !known || !SameRequests(p.self().Resource, old.self().Resource)
+		}
+	}
+	rt.countGuards(gained)
+	if moved {
+		rt.Methods, rt.Clashes = namedMethods(routes), clashes(routes)
+	}
+	return rt
+}
+
+func (rt *Router) add(p *Route) {
+	for i, path := range p.Resource.Paths {
+		matcher := pathtree.Compile(path)
+		var folded func() *pathtree.Pattern
+		if len(p.Protections) > 0 {
+			folded = sync.OnceValue(matcher.Folded)
+		}
+		for _, host := range p.HostKeys() {
+			c := &Entry{Route: p, Index: i, Host: host, matcher: matcher, folded: folded}
+			rt.update(host, matcher, func(entries []*Entry) []*Entry {
+				at, _ := slices.BinarySearchFunc(entries, c, compareEntries)
+				return slices.Insert(entries, at, c)
+			})
+		}
+	}
+}
+
+func (rt *Router) remove(p *Route) {
+	for _, path := range p.Resource.Paths {
+		matcher := pathtree.Compile(path)
+		for _, host := range p.HostKeys() {
+			rt.update(host, matcher, func(entries []*Entry) []*Entry {
+				return slices.DeleteFunc(entries, func(c *Entry) bool { return c.Route == p })
+			})
+		}
+	}
+}
+
+// update edits the entries at the place of a pattern in the tree of a host.
+func (rt *Router) update(host HostKey, pattern *pathtree.Pattern, edit func([]*Entry) []*Entry) {
+	if host == AnyHost {
+		rt.tree = rt.tree.Update(pattern, edit)
+		return
+	}
+	if rt.hosts == nil {
+		rt.hosts = map[HostKey]*pathtree.Tree[*Entry]{}
+	}
+	if rt.hosts[host] = rt.hosts[host].Update(pattern, edit); rt.hosts[host] == nil {
+		delete(rt.hosts, host)
+	}
+}
+
+// trees yields the trees whose routes match a canonical host, in order of precedence.
+func (rt *Router) trees(host string) iter.Seq[*pathtree.Tree[*Entry]] {
+	return func(yield func(*pathtree.Tree[*Entry]) bool) {
+		for i := max(0, len(host)-resource.MaxHost); i < len(host); i++ { // no key is longer
+			if i > 0 && host[i] != '.' {
+				continue
+			}
+			if tree := rt.hosts[HostKey(host[i:])]; tree != nil && !yield(tree) {
+				return
+			}
+		}
+		yield(rt.tree)
+	}
+}
+
+// countGuards adds to the number of routes with each guard. The previous router shares the counts until one changes.
+func (rt *Router) countGuards(gained map[Guard]int) {
+	if maps.DeleteFunc(gained, func(_ Guard, n int) bool { return n == 0 }); len(gained) > 0 {
+		rt.guards = maps.Clone(rt.guards)
+	}
+	for g, n := range gained {
+		if rt.guards[g] += n; rt.guards[g] == 0 {
+			delete(rt.guards, g)
+		}
+	}
+}
+
+// SameRequests reports whether two routes match the same requests.
+func SameRequests(a, b *resource.Route) bool {
+	return slices.Equal(a.Paths, b.Paths) && slices.Equal(a.Methods, b.Methods) && slices.Equal(a.Hosts, b.Hosts) && a.When == b.When
+}

@@ -1,0 +1,138 @@
+package router
+
+import (
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// search looks up the routes for one request, which takes several lookups for HEAD, 405 and ambiguous paths. Searches
+// are pooled, so that a lookup allocates nothing.
+type search struct {
+	*Router
+	host       string        // canonical; may be empty if the router has no hosts
+	request    *http.Request // nil for a probe
+	conditions Evaluator
+	preflight  bool
+	reading    string // the path that conditions see in place of the request's, or ""
+
+	err            error            // of the first condition that could not be evaluated
+	pathConditions []*pathCondition // those that the last lookup has evaluated, with strictPaths
+
+	folded      []byte
+	values      []string // of the last successful call of matches
+	conditional []*Entry
+}
+
+var searches = sync.Pool{New: func() any { return new(search) }}
+
+// searchFor starts the search for a request. The caller must release it.
+func (rt *Router) searchFor(r *http.Request, conditions Evaluator) *search {
+	s := searches.Get().(*search)
+	s.Router, s.request, s.conditions, s.host = rt, r, conditions, ""
+	if len(rt.hosts) > 0 {
+		s.host = resource.CanonicalHost(r.Host)
+	}
+	s.preflight = r.Method == http.MethodOptions && r.Header.Get("Origin") != "" && r.Header.Get("Access-Control-Request-Method") != ""
+	return s
+}
+
+func (s *search) release() {
+	s.Router, s.request, s.conditions, s.reading, s.err = nil, nil, nil, "", nil
+	searches.Put(s)
+}
+
+func (s *search) matches(p *pathtree.Pattern, path string) (ok bool) {
+	s.values, ok = p.Match(path, s.values[:0])
+	return ok
+}
+
+// lookup returns the entry that serves a method and path, or nil.
+//
+// A GET route serves HEAD unless another route does. Upstreams run their GET handler for HEAD, so a wider
+// route cannot take HEAD from a GET route whose guards it lacks.
+func (s *search) lookup(method, path string) *Entry {
+	s.folded, s.pathConditions = pathtree.AppendFolded(s.folded[:0], path), s.pathConditions[:0]
+	c := s.best(method, path)
+	if method != http.MethodHead {
+		return c
+	}
+	get := s.best(http.MethodGet, path)
+	if c == nil || get != nil && Compare(get, c) < 0 && missingGuard(c.Route, get.Route) != nil {
+		return get
+	}
+	return c
+}
+
+// best returns the entry that takes precedence for exactly one method. s.folded must hold the folded path.
+func (s *search) best(method, path string) *Entry {
+	for tree := range s.trees(s.host) {
+		var best *Entry
+		s.conditional = s.conditional[:0]
+		tree.Visit(s.folded, func(c *Entry) {
+			if c.Route.condition != nil {
+				s.conditional = append(s.conditional, c)
+			} else if (best == nil || c.precedes(best)) && c.Route.Resource.Answers(method) && s.matches(c.matcher, path) {
+				best = c
+			}
+		})
+		if len(s.conditional) > 0 {
+			best = s.tryConditions(best, method, path)
+		}
+		if best != nil {
+			return best
+		}
+	}
+	return nil
+}
+
+// tryConditions returns the first entry of s.conditional that matches and precedes fallback, or else fallback, which
+// has no condition and may be nil. A condition that fails counts as true, and sets s.err.
+//
+// A CORS preflight lacks the headers of the request that it asks about. If no route on a pattern matches it, the first
+// with a condition on headers gets it.
+func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
+	slices.SortFunc(s.conditional, Compare)
+	for _, c := range s.conditional {
+		if fallback != nil && compareReach(fallback, c) < 0 {
+			break
+		}
+		if !c.Route.Resource.Answers(method) || !s.matches(c.matcher, path) {
+			continue
+		}
+		when := c.Route.condition
+		if s.strict && when.path != nil {
+			s.pathConditions = append(s.pathConditions, when.path)
+		}
+		switch holds, err := s.holds(c, method, path); {
+		case holds:
+			return c
+		case s.preflight && when.readsHeaders:
+			if fallback == nil || compareReach(c, fallback) < 0 {
+				fallback = c
+			}
+		case err != nil:
+			if s.err == nil {
+				s.err = conditionFailure(c.Route.Resource, err)
+			}
+			return c
+		}
+	}
+	return fallback
+}
+
+// holds evaluates the condition of an entry as if the request had the given method.
+func (s *search) holds(c *Entry, method, path string) (bool, error) {
+	as := Reading{Path: s.reading}
+	if s.request != nil && method != httpmsg.Method(s.request) {
+		as.Method = method
+	}
+	if c.Route.condition.readsParams && (s.reading != "" && s.matches(c.matcher, s.reading) || s.matches(c.matcher, path)) {
+		as.Params = paramsOf(c.matcher, s.values)
+	}
+	return s.conditions.Holds(c.Route, s.request, as)
+}

@@ -1,0 +1,198 @@
+package script
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// bundleKey identifies a bundle by the names, languages and sources of its modules, in order.
+type bundleKey [sha256.Size]byte
+
+// keyOf is the key of a list of modules.
+func keyOf(modules []*resource.Module) bundleKey {
+	h := sha256.New()
+	part := func(b []byte) {
+		h.Write(binary.AppendUvarint(nil, uint64(len(b))))
+		h.Write(b)
+	}
+	for _, m := range modules {
+		part([]byte(m.Namespace))
+		part([]byte(m.Name))
+		part([]byte(m.Type))
+		part(m.Payload)
+	}
+	return bundleKey(h.Sum(nil))
+}
+
+// Bundle is a bundle of modules and its VMs. It is compiled when the first request needs it, and
+// shared by all routes that list the same modules in the same order.
+type Bundle struct {
+	runtime *Runtime
+	Modules []*resource.Module
+	own     *js.Limits // of a site; nil: those of the gateway
+	stats   *moduleStats
+
+	current atomic.Pointer[program]
+	mu      sync.Mutex // held while current changes
+	closed  bool
+}
+
+// newBundle returns the bundle of modules. own are the limits of a site, or nil. The caller must call close.
+func (rt *Runtime) newBundle(modules []*resource.Module, own *js.Limits) *Bundle {
+	c := &Bundle{runtime: rt, Modules: modules, own: own}
+	c.stats = rt.modules.use(c.name())
+	return c
+}
+
+// name is that of the entry.
+func (c *Bundle) name() telemetry.Names {
+	return telemetry.Names{Namespace: c.Modules[0].Namespace, Module: c.Modules[0].Name}
+}
+
+// program is a compiled bundle under certain settings.
+type program struct {
+	prog   *js.Program
+	pool   *js.Pool
+	limits js.Limits
+	env    string
+	stats  *moduleStats
+	whole  bool // it must not get partial responses
+	late   bool // there may be something to do after the hooks
+}
+
+// maxBody is how much of a body a script may buffer.
+func (u *program) maxBody() int64 { return cmp.Or(u.limits.Body, js.DefaultBody) }
+
+// fits reports whether the program, which may be nil, was compiled with these settings.
+func (u *program) fits(limits js.Limits, env string) bool {
+	return u != nil && u.limits == limits && u.env == env
+}
+
+// load returns the program for the current settings.
+func (c *Bundle) load(ctx context.Context) (*program, error) {
+	opts := c.runtime.options.Load()
+	limits, env := opts.Limits, opts.Env
+	if c.own != nil {
+		limits = *c.own
+	}
+	if u := c.current.Load(); u.fits(limits, env) {
+		return u, nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := c.current.Load()
+	if before.fits(limits, env) {
+		return before, nil
+	}
+	prog, err := c.runtime.Engine.Compile(context.WithoutCancel(ctx), Sources(c.Modules), limits)
+	if err != nil {
+		return nil, err
+	}
+	u := &program{
+		prog: prog, limits: limits, env: env, stats: c.stats, whole: needsWhole(prog, c.Modules), late: waitsUntil(c.Modules),
+		pool: c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name())),
+	}
+	c.current.Store(u)
+	if before != nil {
+		before.pool.Close() // requests that have it already finish on it
+	}
+	if c.closed {
+		u.pool.Close()
+	}
+	return u, nil
+}
+
+// close releases the idle VMs. Requests in flight finish on the bundle.
+func (c *Bundle) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return
+	}
+	c.closed = true
+	c.runtime.modules.drop(c.name())
+	if u := c.current.Load(); u != nil {
+		u.pool.Close()
+	}
+}
+
+// Sources are modules as the engine wants them, the entry first.
+func Sources(modules []*resource.Module) []js.Source {
+	out := make([]js.Source, len(modules))
+	for i, m := range modules {
+		out[i] = Source(m)
+	}
+	return out
+}
+
+func Source(m *resource.Module) js.Source {
+	lang := js.TypeScript
+	if m.Type == resource.JavaScript {
+		lang = js.JavaScript
+	}
+	return js.Source{Name: m.Name, Lang: lang, Code: m.Payload}
+}
+
+// Hooks names the hooks of the bundle, which it compiles if necessary.
+func (c *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
+	u, err := c.load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i, name := range hook.Names() {
+		if u.prog.Has(i) {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+// Bundles shares one bundle among all users of the same modules. It is not safe for concurrent use.
+type Bundles struct {
+	runtime *Runtime
+	byKey   map[bundleKey]*Bundle
+}
+
+// NewBundles returns an empty set.
+func (rt *Runtime) NewBundles() Bundles { return Bundles{rt, map[bundleKey]*Bundle{}} }
+
+// Get returns the bundle of a list of modules, the entry first.
+func (b Bundles) Get(modules []*resource.Module) *Bundle {
+	key := keyOf(modules)
+	if b.byKey[key] == nil {
+		b.byKey[key] = b.runtime.newBundle(modules, nil)
+	}
+	return b.byKey[key]
+}
+
+// Keep closes all bundles but the used ones.
+func (b Bundles) Keep(used map[*Bundle]bool) {
+	for key, c := range b.byKey {
+		if !used[c] {
+			delete(b.byKey, key)
+			c.close()
+		}
+	}
+}
+
+// WithOthers is a module with all others of its namespace behind it.
+func WithOthers(m *resource.Module, all map[string]*resource.Module) []*resource.Module {
+	modules := []*resource.Module{m}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if all[name] != m {
+			modules = append(modules, all[name])
+		}
+	}
+	return modules
+}

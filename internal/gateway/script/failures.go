@@ -1,0 +1,96 @@
+package script
+
+import (
+	"context"
+	"errors"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+// failure is a hook that has failed.
+type failure struct {
+	hook int // in hook.Hooks
+	err  error
+}
+
+// Log messages.
+const (
+	hookFailed     = "a hook failed"
+	rescued        = "a hook failed, and errorHandler responded"
+	tooLate        = "a hook failed after responding"
+	requestRescued = "a request failed, and a hook responded"
+	brokenOff      = "response aborted; the client received only part of it"
+)
+
+// unloaded logs that a module failed to load, and returns the error of its request.
+func (rt *Runtime) unloaded(ctx context.Context, names telemetry.Names, err error) *httpmsg.StatusError {
+	rt.logFailure(zapcore.ErrorLevel, "a module failed to load", names, "", err)
+	status := hookFailure(ctx, err)
+	status.Logged = true
+	return status
+}
+
+// failed records the failure of a hook, unless the client or the upstream has caused it by leaving, or with a body that is
+// too large or broken.
+func (s *Runner) failed(err error) {
+	tooLarge := errors.Is(err, hook.ErrBodyTooLarge) && s.hook != hook.ResponseModifier
+	broken := errors.Is(err, hook.ErrRequestBody) || errors.Is(err, hook.ErrUpstreamBody)
+	if s.r.Context().Err() == nil && !tooLarge && !broken {
+		s.failures = append(s.failures, failure{s.hook, err})
+		if s.state != nil && s.state.Failure == nil {
+			s.state.Failure = err
+		}
+	}
+}
+
+// report logs the recorded failures, because the handler that responds in the end may not, and reports whether there were
+// any.
+func (s *Runner) report(level zapcore.Level, what string) (some bool) {
+	some = len(s.failures) > 0
+	for _, f := range s.failures {
+		if f.err == s.scope.Broken() { //nolint:errorlint // Finish logs this very error
+			continue
+		}
+		if what == rescued && f.hook == hook.ErrorHandler {
+			level, what = zapcore.ErrorLevel, tooLate
+		}
+		s.runtime.logFailure(level, what, s.names, hook.Hooks[f.hook].Name, f.err)
+	}
+	s.failures = nil
+	return some
+}
+
+// logRequest logs a failure that no script has caused, and that the client does not see.
+func (s *Runner) logRequest(err error) {
+	s.runtime.logFailure(zapcore.WarnLevel, requestRescued, s.names, "", err)
+}
+
+// logBroken logs that the rest of a response could not be produced or sent.
+func (s *Runner) logBroken(err error) {
+	level := zapcore.WarnLevel
+	if js.KindOf(err) != 0 {
+		level = zapcore.ErrorLevel
+	}
+	s.runtime.logFailure(level, brokenOff, s.names, hook.Hooks[s.hook].Name, err)
+}
+
+// logFailure writes to the logger of a module's console.
+func (rt *Runtime) logFailure(level zapcore.Level, what string, names telemetry.Names, hook string, err error) {
+	var fields []zap.Field
+	if hook != "" {
+		fields = append(fields, zap.String("hook", hook))
+	}
+	if kind := js.KindOf(err); kind != 0 {
+		fields = append(fields, zap.Stringer("kind", kind))
+	}
+	if names.Route != "" {
+		fields = append(fields, zap.String("route", names.Route))
+	}
+	rt.logger(names).Log(level, what, append(fields, zap.Error(err))...)
+}

@@ -1,0 +1,64 @@
+package script
+
+import (
+	"bytes"
+	"errors"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+var (
+	errorName = regexp.MustCompile(`^(?:[A-Z][A-Za-z]{0,30})?Error(?:: |$)`)
+	// engineMessage matches the engine's messages for common bugs. One of the groups is an identifier.
+	engineMessage = regexp.MustCompile(`^(?:Cannot read property '([\w$]+)' of (?:undefined|null|undefined or null)|Object has no member '([\w$]+)'|([\w$]+) is not defined|` +
+		`Value is not an object: (?:undefined|null)|Cannot convert undefined or null to object|Unexpected end of JSON input.{0,6})$`)
+)
+
+// Reason describes the failure of one of the modules without data of the request. A script can put
+// anything into an exception, so its message is kept only as far as it is written in the source.
+func Reason(failed *js.Error, modules []*resource.Module) string {
+	if !slices.Contains([]js.Kind{js.Throw, js.Reject, js.Panic, js.Refused}, failed.Kind) {
+		return failed.Error()
+	}
+	name := errorName.FindString(failed.Message)
+	message := failed.Message[len(name):]
+	known := writtenPrefix(message, modules)
+	if parts := engineMessage.FindStringSubmatch(message); parts != nil {
+		identifier := strings.Join(parts[1:], "")
+		if known = message; writtenPrefix(identifier, modules) != identifier {
+			known = strings.Replace(message, identifier, "…", 1)
+		}
+	} else if known != message {
+		known += "…"
+		if cause, ok := errors.AsType[*net.OpError](failed.Err); ok {
+			known += " " + cause.Error()
+		}
+	}
+	safe := *failed
+	safe.Message = name + known
+	return safe.Error()
+}
+
+// writtenPrefix returns the longest prefix of text that is in the source of a module and does not end inside a word.
+func writtenPrefix(text string, modules []*resource.Module) string {
+	longest := 0
+	for _, module := range modules {
+		source := module.Payload
+		for end := longest + 1; end <= len(text); end++ {
+			if end < len(text) && text[end-1] != ' ' && text[end] != ' ' {
+				continue
+			}
+			at := bytes.Index(source, []byte(text[:end]))
+			if at < 0 {
+				break
+			}
+			longest, source = end, source[at:]
+		}
+	}
+	return text[:longest]
+}

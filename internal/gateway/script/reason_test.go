@@ -1,0 +1,33 @@
+package script
+
+import (
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+func TestScriptReason(t *testing.T) {
+	modules := []*resource.Module{
+		{Payload: []byte("bad.idea; user.address")},
+		{Payload: []byte("throw new Error('out of stock'); throw new Error(`bad token ${token} of ${user}`); throw Error('id=' + id)")},
+	}
+	for message, want := range map[string]string{
+		"Error: out of stock":              "Error: out of stock",
+		"Error: bad token s3cret of ada":   "Error: bad token …",
+		"Error: bad token user":            "Error: bad token …",
+		"Error: id=s3cret":                 "Error: …",
+		"s3cret":                           "…",
+		"Error":                            "Error",
+		"SyntaxError: Unexpected 's3cret'": "SyntaxError: …",
+		"TypeError: Cannot read property 'address' of undefined": "TypeError: Cannot read property 'address' of undefined",
+		"TypeError: Cannot read property 's3cret' of undefined":  "TypeError: Cannot read property '…' of undefined",
+	} {
+		if got := Reason(&js.Error{Kind: js.Throw, File: "m.ts", Line: 1, Column: 2, Message: message}, modules); got != "m.ts:1:2: "+want {
+			t.Errorf("%s: got %s, want %s", message, got, want)
+		}
+	}
+	if got := Reason(&js.Error{Kind: js.CPU, Message: "exceeded the CPU limit"}, modules); got != "exceeded the CPU limit" {
+		t.Error(got)
+	}
+}

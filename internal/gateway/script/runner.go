@@ -1,0 +1,220 @@
+package script
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+// Runner runs the hooks of one request. It borrows a VM when the first of them is due, and keeps
+// it as long as hooks that follow can use it.
+type Runner struct {
+	*program
+	runtime *Runtime
+	names   telemetry.Names
+	w       http.ResponseWriter
+	r       *http.Request
+	scope   *hook.Scope
+	vm      *js.VM      // borrowed, or nil
+	before  savedHeader // the response headers that earlier handlers have set
+
+	state  *hook.State // or nil
+	traced bool
+	hook   int // that runs, in hook.Hooks
+	began  time.Time
+	span   trace.Span
+
+	failures []failure // not yet logged
+
+	preset    []string // the response headers that scripts have set before the proxy
+	modifyErr error    // of responseModifier, in the proxy
+}
+
+// newRunner prepares a program for a request. The caller must call Finish.
+func (c *Bundle) newRunner(w http.ResponseWriter, r *http.Request, u *program, names telemetry.Names, info hook.Info, traced bool) *Runner {
+	info.Late, info.MaxBody = u.late, u.maxBody()
+	return &Runner{
+		program: u, runtime: c.runtime, names: names, w: w, r: r, traced: traced,
+		scope: hook.NewScope(w, r, info), before: saveHeader(w.Header()), state: info.State,
+	}
+}
+
+// modifyRequest runs requestModifier, if there is one.
+func (s *Runner) modifyRequest() (responded bool, err error) {
+	if !s.prog.Has(hook.RequestModifier) {
+		return false, nil
+	}
+	err = s.run(hook.RequestModifier, func(vm *js.VM) error {
+		responded, err = s.scope.RequestModifier(vm)
+		return err
+	})
+	return responded, err
+}
+
+// Rescue runs errorHandler for a request that has failed with cause. If that does not respond, the error has the status of
+// the *StatusError in cause, if any.
+func (s *Runner) Rescue(cause error) error {
+	status := hookFailure(s.r.Context(), cause)
+	upstream := len(s.failures) == 0 // or whatever else is no script
+	if s.scope.Answered() {
+		if upstream {
+			s.logRequest(cause)
+		}
+		s.report(zapcore.ErrorLevel, tooLate)
+		return nil
+	}
+	s.forget()
+	if !s.prog.Has(hook.ErrorHandler) || status.Status == httpmsg.StatusClientClosed || status.Status == http.StatusNotImplemented {
+		status.Logged = s.report(zapcore.ErrorLevel, hookFailed)
+		return status
+	}
+	var responded bool
+	err := s.run(hook.ErrorHandler, func(vm *js.VM) (err error) {
+		responded, err = s.scope.ErrorHandler(vm, causeError{status.Err, status.Status})
+		return err
+	})
+	switch {
+	case responded:
+		if upstream {
+			s.logRequest(cause)
+		}
+		s.report(zapcore.WarnLevel, rescued)
+		return nil
+	case err != nil:
+		status = hookFailure(s.r.Context(), errors.Join(err, cause))
+	}
+	status.Logged = s.report(zapcore.ErrorLevel, hookFailed)
+	s.forget()
+	return status
+}
+
+// run runs a hook on the VM of the request.
+func (s *Runner) run(hook int, call func(*js.VM) error) error {
+	if err := s.borrow(); err != nil {
+		return err
+	}
+	s.begin(hook)
+	return s.returned(call(s.vm))
+}
+
+// begin starts timing a hook.
+func (s *Runner) begin(index int) {
+	s.hook, s.began = index, time.Now()
+	if s.traced {
+		_, s.span = telemetry.StartSpan(s.r.Context(), "dgate.hook", trace.SpanKindInternal,
+			attribute.String("dgate.hook", hook.Hooks[index].Name), attribute.String("dgate.module", s.names.Module))
+	}
+}
+
+// ended counts the hook that has run.
+func (s *Runner) ended(err error) {
+	stats := &s.stats.hooks[s.hook]
+	stats.Took.Observe(time.Since(s.began))
+	s.state.Step(s.began, s.names.Module, hook.Hooks[s.hook].Name)
+	if err != nil && s.r.Context().Err() == nil {
+		stats.Failures.Add(1)
+	}
+	telemetry.EndSpan(s.span, err)
+	s.span = nil
+}
+
+// borrow gets a VM, unless the runner has one.
+func (s *Runner) borrow() (err error) {
+	if s.vm == nil {
+		s.vm, err = s.pool.GetFor(s.r.Context(), s.names.Route)
+	}
+	return err
+}
+
+// returned handles the result of a hook. After an exception the VM is kept, so that errorHandler can see the thrown value.
+// After other failures it may be unusable.
+func (s *Runner) returned(err error) error {
+	s.ended(err)
+	if err != nil {
+		s.failed(err)
+	}
+	switch js.KindOf(err) {
+	case 0, js.Throw, js.Reject:
+		s.detach()
+	default:
+		s.release()
+	}
+	return err
+}
+
+// detach releases the VM if the last hook has left tasks on it, so that the next hook need not wait for them.
+func (s *Runner) detach() {
+	if s.scope.Lingers() {
+		s.release()
+	}
+}
+
+// release returns the VM to its pool.
+func (s *Runner) release() {
+	if vm := s.vm; vm != nil {
+		s.vm = nil
+		finish := s.scope.Linger()
+		if finish == nil {
+			s.pool.Put(vm)
+			return
+		}
+		pool := s.pool
+		s.runtime.tasks.start(func() {
+			defer pool.Put(vm)
+			finish()
+		})
+	}
+}
+
+// Finish releases the VM and sends the rest of a script's response. If that fails, it aborts the response, so that the
+// client does not take it for complete.
+func (s *Runner) Finish() {
+	s.release()
+	if err := s.scope.SendRest(); err != nil && s.r.Context().Err() == nil {
+		s.logBroken(err)
+		panic(http.ErrAbortHandler)
+	}
+}
+
+// forget removes the response headers that scripts have set.
+func (s *Runner) forget() {
+	header := s.w.Header()
+	clear(header)
+	s.before.addTo(header)
+}
+
+// savedHeader is a copy of a header. Before the response there are few fields, so a list is smaller than a map.
+type savedHeader []savedField
+
+type savedField struct {
+	name   string
+	values []string
+}
+
+func saveHeader(h http.Header) savedHeader {
+	saved := make(savedHeader, 0, len(h))
+	for name, values := range h {
+		saved = append(saved, savedField{name, values})
+	}
+	return saved
+}
+
+func (s savedHeader) has(name string) bool {
+	return slices.ContainsFunc(s, func(f savedField) bool { return f.name == name })
+}
+
+func (s savedHeader) addTo(h http.Header) {
+	for _, f := range s {
+		h[f.name] = f.values
+	}
+}

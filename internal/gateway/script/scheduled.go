@@ -1,0 +1,47 @@
+package script
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap/zapcore"
+
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// RunScheduled runs the hook scheduled, and waits for its ctx.waitUntil tasks. It also logs its error.
+func (c *Bundle) RunScheduled(ctx context.Context, in *resource.Namespace, schedule string, due time.Time) (err error) {
+	c.runtime.tasks.began()
+	defer c.runtime.tasks.ended()
+	defer func() {
+		if err != nil {
+			c.runtime.logFailure(zapcore.ErrorLevel, "a scheduled run failed", c.name(), hook.Hooks[hook.Scheduled].Name, err)
+		}
+	}()
+	u, err := c.load(ctx)
+	if err != nil {
+		return fmt.Errorf("compile: %w", err)
+	}
+	vm, err := u.pool.Get(ctx)
+	if err != nil {
+		return err
+	}
+	defer u.pool.Put(vm)
+	stats, began := &u.stats.hooks[hook.Scheduled], time.Now()
+	info := hook.Info{Namespace: in, MaxBody: u.maxBody()}
+	finish, err := hook.RunScheduled(ctx, vm, info, schedule, due)
+	if finish != nil {
+		finish()
+	}
+	if unfinished := err == nil && finish != nil || js.KindOf(err) == js.Cancelled; unfinished && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	stats.Took.Observe(time.Since(began))
+	if err != nil {
+		stats.Failures.Add(1)
+	}
+	return err
+}

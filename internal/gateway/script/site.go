@@ -1,0 +1,159 @@
+package script
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Site runs modules around the next handler of a site. It needs neither a table nor a store, and is safe for concurrent
+// use.
+type Site struct {
+	runtime   *Runtime
+	limits    js.Limits
+	namespace string
+	view      *resource.Namespace
+
+	code     atomic.Pointer[Bundle]
+	changing sync.Mutex // held while code changes
+	closed   bool
+}
+
+// SiteOptions are what a site runs.
+type SiteOptions struct {
+	// Modules are the entry, then those that it may import. They get the namespace of the site.
+	Modules []*resource.Module
+	// Namespace is where the modules keep their data. Default: "default".
+	Namespace string
+	// Limits bound the modules. A zero field means its default, whatever the options of the gateway say.
+	Limits js.Limits
+}
+
+// NewSite compiles and checks modules as if they were put. ctx bounds that and nothing else. Close
+// must be called.
+func (rt *Runtime) NewSite(ctx context.Context, opts SiteOptions) (*Site, error) {
+	namespace := cmp.Or(opts.Namespace, resource.DefaultNamespace)
+	s := &Site{runtime: rt, limits: opts.Limits, namespace: namespace, view: &resource.Namespace{Name: namespace}}
+	if err := s.Replace(ctx, opts.Modules); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Replace runs other modules from the next request on. After an error, the site keeps its current ones.
+func (s *Site) Replace(ctx context.Context, modules []*resource.Module) error {
+	for _, m := range modules {
+		m.Namespace = s.namespace
+	}
+	next := s.runtime.newBundle(modules, &s.limits)
+	if err := next.check(ctx); err != nil {
+		next.close()
+		return err
+	}
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	if before := s.code.Swap(next); before != nil {
+		before.close()
+	}
+	if s.closed {
+		next.close()
+	}
+	return nil
+}
+
+// check compiles the modules of a site, and returns an error if they cannot run there.
+func (c *Bundle) check(ctx context.Context) error {
+	u, err := c.load(ctx)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, m := range c.Modules[1:] { // load has compiled the entry and its imports
+		_, err := c.runtime.Engine.Check(ctx, Source(m), *c.own) // which logs its warning
+		errs = append(errs, err)
+	}
+	return errors.Join(append(errs, FitsAround(u.prog))...)
+}
+
+// FitsAround returns an error if a program cannot run around another handler.
+func FitsAround(prog *js.Program) error {
+	switch {
+	case !HasHooks(prog):
+		return unfit(prog, "has none of the hooks requestModifier, requestHandler, responseModifier and errorHandler, so nothing would run it")
+	case prog.Has(hook.FetchUpstream):
+		return unfit(prog, "fetchUpstream: there is no service here to choose an upstream for; use dynamic upstreams in reverse_proxy, requestHandler, or the field modules of a route")
+	}
+	return nil
+}
+
+// unfit is why a program that works is of no use on a site.
+func unfit(prog *js.Program, why string) error {
+	return &js.Error{Kind: js.NotFunction, Module: prog.Entry(), File: prog.Entry(), Message: why}
+}
+
+// Close releases the idle VMs. Requests in flight finish on theirs.
+func (s *Site) Close() {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	s.closed = true
+	if c := s.code.Load(); c != nil {
+		c.close()
+	}
+}
+
+// Next handles the requests to which the modules do not respond. A *StatusError sets the status.
+type Next func(http.ResponseWriter, *http.Request) error
+
+// Serve runs the modules around next. client is the client's IP address. The error is a
+// *StatusError, or one that next has returned; then nothing has been written, unless it was by next.
+func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, record *Record, next Next) error {
+	c := s.code.Load()
+	record.Names = c.name()
+	u, err := c.load(r.Context())
+	if err != nil {
+		return c.runtime.unloaded(r.Context(), record.Names, err)
+	}
+	record.meet(u.prog)
+	return c.around(u, w, r, record.Names, hook.Info{RemoteAddr: client, State: &record.State, Namespace: s.view}, next)
+}
+
+// pass calls next, and passes its response or error to the hooks.
+func (v *Runner) pass(next Next) error {
+	modifies := v.prog.Has(hook.ResponseModifier)
+	get := v.whole && askWhole(v.r)
+	switch {
+	case modifies:
+		httpmsg.AcceptReadable(v.r.Header)
+	case v.prog.Has(hook.ErrorHandler):
+		v.release()
+	default:
+		v.release()
+		return next(v.w, v.r)
+	}
+	w := &siteWriter{runner: v, w: v.w, modifies: modifies, get: get}
+	err := w.serve(next)
+	switch {
+	case err == nil || w.begun():
+		return err
+	case w.state == untouched:
+		v.before = saveHeader(v.w.Header()) // the client gets the headers that next has set with its error
+	}
+	return v.Rescue(err)
+}
+
+func HasHooks(p *js.Program) bool {
+	for i := range hook.Hooks {
+		if p.Has(i) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,72 @@
+package script
+
+import (
+	"iter"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+)
+
+// HookStats counts the calls of one hook of one module.
+type HookStats struct {
+	// Took is how long calls took, waiting included.
+	Took telemetry.Durations
+	// Failures counts calls that failed, those of clients that left excepted.
+	Failures atomic.Uint64
+}
+
+// moduleStats has the stats of each hook, in the order of [hook.Hooks].
+type moduleStats struct {
+	hooks [len(hook.Hooks)]HookStats
+	users int
+}
+
+// modules has the stats of modules that a route or a site begins with. Both can have one of the
+// same name.
+type modules struct {
+	mu     sync.Mutex
+	byName map[telemetry.Names]*moduleStats
+}
+
+// use returns the counters of a module, and adds a user.
+func (m *modules) use(name telemetry.Names) *moduleStats {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.byName[name]
+	if s == nil {
+		s = new(moduleStats)
+		m.byName[name] = s
+	}
+	s.users++
+	return s
+}
+
+// drop undoes use.
+func (m *modules) drop(name telemetry.Names) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.byName[name]
+	if s.users--; s.users == 0 {
+		delete(m.byName, name)
+	}
+}
+
+// HookName names a hook of a module.
+type HookName struct{ Namespace, Module, Hook string }
+
+// Hooks yields the counters of each hook of each entry module.
+func (rt *Runtime) Hooks() iter.Seq2[HookName, *HookStats] {
+	return func(yield func(HookName, *HookStats) bool) {
+		rt.modules.mu.Lock()
+		defer rt.modules.mu.Unlock()
+		for name, s := range rt.modules.byName {
+			for i := range s.hooks {
+				if !yield(HookName{name.Namespace, name.Module, hook.Hooks[i].Name}, &s.hooks[i]) {
+					return
+				}
+			}
+		}
+	}
+}

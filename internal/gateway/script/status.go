@@ -1,0 +1,51 @@
+package script
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// hookFailure adds the status to the error of a hook.
+func hookFailure(ctx context.Context, err error) *httpmsg.StatusError {
+	if ctx.Err() != nil {
+		return &httpmsg.StatusError{Status: httpmsg.StatusClientClosed, Err: err}
+	}
+	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		return se
+	}
+	code := resource.CodeOf(err)
+	switch {
+	case js.KindOf(err) == js.Busy, code == resource.NoLeader, code == resource.Overloaded: // nothing was done
+		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: err}
+	case errors.Is(err, hook.ErrRequestBody):
+		status := http.StatusBadRequest
+		if errors.Is(err, hook.ErrCoding) {
+			status = http.StatusUnsupportedMediaType
+		}
+		if _, limited := errors.AsType[*http.MaxBytesError](err); limited {
+			status = http.StatusRequestEntityTooLarge
+		}
+		return &httpmsg.StatusError{Status: status, Err: err}
+	case errors.Is(err, hook.ErrBodyTooLarge):
+		return &httpmsg.StatusError{Status: http.StatusRequestEntityTooLarge, Err: err}
+	}
+	return &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: err}
+}
+
+type causeError struct {
+	error
+	status int
+}
+
+// HTTPStatus returns the status that errorHandler sees.
+func (c causeError) HTTPStatus() int { return c.status }
+
+// Unwrap returns the cause.
+func (c causeError) Unwrap() error { return c.error }

@@ -1,0 +1,111 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+)
+
+// Health returns the state of a service's upstreams on this node.
+func (g *Gateway) Health(ctx context.Context, namespace, name string) (upstream.Health, error) {
+	s, err := g.table.Load().Service(namespace, name)
+	if err != nil {
+		return upstream.Health{}, err
+	}
+	h := g.pools.Health(s)
+	h.Secrets = s.SecretsProblem(ctx)
+	return h, nil
+}
+
+// Upstreams yields the upstreams of the services that have been used, or that are watched without requests.
+func (g *Gateway) Upstreams() iter.Seq2[telemetry.Names, upstream.TargetHealth] {
+	return func(yield func(telemetry.Names, upstream.TargetHealth) bool) {
+		for _, n := range g.namespaces() {
+			for name, s := range n.Services {
+				if !s.Watched() {
+					continue
+				}
+				seen := map[[2]string]bool{} // URLs that differ only in their queries share their state
+				for _, up := range g.pools.Health(s).Upstreams {
+					key := [2]string{up.Label, up.Address}
+					if !seen[key] && !yield(telemetry.Names{Namespace: n.Resource.Name, Service: name}, up) {
+						return
+					}
+					seen[key] = true
+				}
+			}
+		}
+	}
+}
+
+// ServiceProblems lists what is wrong with the secrets, the discovery and the upstreams of all services, in that order.
+func (g *Gateway) ServiceProblems(ctx context.Context) []string {
+	var secrets, lookups, upstreams []string
+	for _, n := range g.namespaces() {
+		for name, s := range n.Services {
+			about := fmt.Sprintf("service %s/%s: ", n.Resource.Name, name)
+			if problem := s.SecretsProblem(ctx); problem != "" {
+				secrets = append(secrets, about+problem)
+			}
+			h := g.pools.Health(s)
+			if h.Discovery != "" {
+				lookups = append(lookups, fmt.Sprintf("%sdiscovery: %s; %d addresses are in use", about, h.Discovery, len(h.Upstreams)))
+			}
+			for _, up := range h.Upstreams {
+				if !up.Healthy {
+					upstreams = append(upstreams, fmt.Sprintf("%supstream %s is unhealthy: %s", about, up.Address, up.Error))
+				}
+			}
+		}
+	}
+	slices.Sort(secrets)
+	slices.Sort(lookups)
+	slices.Sort(upstreams)
+	return slices.Concat(secrets, lookups, upstreams)
+}
+
+// UnhealthyUpstreams yields the unhealthy upstreams and the failures of discovery in the selected namespaces, also those
+// of a canary.
+func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.Seq[traffic.Upstream] {
+	return func(yield func(traffic.Upstream) bool) {
+		seen := map[*upstream.Service]bool{}
+		for n := range g.table.Load().served() {
+			if !selected(n.Resource.Name) {
+				continue
+			}
+			for _, s := range n.Services {
+				if seen[s] {
+					continue
+				}
+				seen[s] = true
+				for _, problem := range problemsOf(g.pools.Health(s)) {
+					if problem.Namespace, problem.Service = n.Resource.Name, s.Resource.Name; !yield(problem) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+func problemsOf(h upstream.Health) (all []traffic.Upstream) {
+	for _, up := range h.Upstreams {
+		if !up.Healthy {
+			all = append(all, traffic.Upstream{URL: up.Label, Address: up.Address, Since: up.Since.UTC().Truncate(time.Second), Error: up.Error})
+		}
+	}
+	healthy := len(h.Upstreams) - len(all)
+	if h.Discovery != "" {
+		all = append(all, traffic.Upstream{Error: "discovery: " + h.Discovery})
+	}
+	for i := range all {
+		all[i].Healthy, all[i].Total, all[i].Error = healthy, len(h.Upstreams), traffic.Redact(all[i].Error, "", nil)
+	}
+	return all
+}

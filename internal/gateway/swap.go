@@ -1,0 +1,55 @@
+package gateway
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+)
+
+// swap puts a table in use. The proxies and policies that it needs exist before that, and those that only the previous
+// table needed are released afterwards.
+func (g *Gateway) swap(next *Table) {
+	g.swapping.Lock()
+	defer g.swapping.Unlock()
+	var services []*upstream.Service
+	for n := range next.served() {
+		services = slices.AppendSeq(services, maps.Values(n.Services))
+	}
+	g.pools.Swap(services, func() {
+		options, before := g.options.Load(), g.table.Load()
+		options.keep(before, next)
+		next.supersede(before)
+		g.table.Store(next)
+		options.keep(next)
+	})
+}
+
+// keep compiles the chains of some tables, and releases all others.
+func (o *Options) keep(tables ...*Table) {
+	if o.Policies == nil {
+		return
+	}
+	var chains []*Chain
+	for _, t := range tables {
+		chains = append(chains, t.Chains()...)
+	}
+	o.Policies.Keep(chains)
+}
+
+// Outdated returns a flag that is set once requests are routed differently than by this table. Unlike the table, it
+// is small enough to store with a cached response.
+func (t *Table) Outdated() *atomic.Bool { return t.outdated }
+
+// supersede prepares t to replace prev, which may be nil.
+func (t *Table) supersede(prev *Table) {
+	if prev != nil && prev.outdated != nil {
+		if prev.Domains == t.Domains && maps.Equal(prev.Namespaces, t.Namespaces) {
+			t.outdated = prev.outdated
+			return
+		}
+		prev.outdated.Store(true)
+	}
+	t.outdated = new(atomic.Bool)
+}

@@ -1,0 +1,164 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// Caller returns a transport for the requests of scripts to a service, and the URL with which theirs begin.
+func (ps *Pools) Caller(s *Service) (base *url.URL, to http.RoundTripper) {
+	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
+	urlpath.Set(base, strings.TrimSuffix(s.targets[0].path, "/"))
+	return base, &caller{pools: ps, request: Request{Service: s}, relative: true}
+}
+
+// To returns a transport that sends requests with the route, path and host of x to another service.
+func (x *Exchange) To(s *Service) http.RoundTripper {
+	return &caller{pools: x.pools, request: Request{
+		Service: s, Route: x.Route, Path: x.Path, Slash: x.Slash, OwnPath: x.OwnPath, PreserveHost: x.PreserveHost, Host: x.Host,
+	}}
+}
+
+// caller sends the gateway's own requests to a service.
+type caller struct {
+	pools    *Pools
+	request  Request
+	relative bool // each request has its own path, which begins with that of the service
+}
+
+// RoundTrip implements [http.RoundTripper].
+func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = telemetry.InjectTrace(r)
+	x, fw := c.pools.NewExchange(r.Context(), c.request), c.pools.options.Load().Scripted
+	x.Attempts, x.Traced = new(Attempts), telemetry.Traced(r.Context())
+	if c.relative {
+		x.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(x.Service.targets[0].path, "/"))
+	}
+	if sender, ok := fw.(Sender); ok && x.Proxied() == nil && sender.CanSend(r) {
+		return c.send(sender, x, r)
+	}
+	a := arrive(r)
+	// Otherwise the forwarder would wait forever for a script that does not read the body.
+	unread := context.AfterFunc(r.Context(), func() { _ = a.body.CloseWithError(context.Cause(r.Context())) })
+	go a.serve(func() error {
+		defer unread()
+		if r.Body != nil {
+			defer r.Body.Close() //nolint:errcheck // a round tripper must close it, and all of it that matters has been read
+		}
+		return x.Forward(a, r, fw)
+	})
+	select {
+	case <-a.begun:
+		return a.res, nil
+	case err := <-a.failed:
+		return nil, c.failure(err)
+	}
+}
+
+// failure is the error of a request without a response.
+func (c *caller) failure(err error) error {
+	if status, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		err = status.Err
+	}
+	if strings.HasPrefix(err.Error(), "service "+c.request.Service.Resource.Name) {
+		return err
+	}
+	return fmt.Errorf("service %s: %w", c.request.Service.Resource.Name, err)
+}
+
+// Sender is a [Forwarder] that can return the response to a simple request, instead of writing it. That saves a
+// goroutine and a pipe.
+type Sender interface {
+	// CanSend reports whether Send accepts r.
+	CanSend(r *http.Request) bool
+	// Send sends r as its exchange says, and calls done when the response has ended.
+	Send(r *http.Request, done func()) (*http.Response, error)
+}
+
+// send is RoundTrip with a [Sender].
+func (c *caller) send(sender Sender, x *Exchange, r *http.Request) (*http.Response, error) {
+	own := r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
+	var res *http.Response
+	err := x.prepare(own)
+	if err == nil {
+		res, err = sender.Send(own, x.finish)
+	}
+	if err != nil && x.fallBack(own) {
+		res, err = sender.Send(own, x.finish)
+	}
+	if err != nil {
+		x.finish()
+		return nil, c.failure(cmp.Or(x.err, err))
+	}
+	res.Status, res.Request = statusLine(res.StatusCode), r
+	return res, nil
+}
+
+func statusLine(status int) string { return strconv.Itoa(status) + " " + http.StatusText(status) }
+
+// arrival turns the output of a running handler into a streaming response.
+type arrival struct {
+	header http.Header
+	res    *http.Response // once begun is closed
+	body   *io.PipeWriter
+	begun  chan struct{}
+	failed chan error // why there is no response
+}
+
+func arrive(r *http.Request) *arrival {
+	body, w := io.Pipe()
+	return &arrival{
+		header: http.Header{}, body: w, begun: make(chan struct{}), failed: make(chan error, 1),
+		res: &http.Response{Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Body: body, Request: r},
+	}
+}
+
+// serve runs the handler.
+func (a *arrival) serve(handler func() error) {
+	err := io.ErrUnexpectedEOF // if it panics, as the reverse proxy does when a body breaks off
+	defer func() {
+		if x := recover(); x != nil && x != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+			err = fmt.Errorf("panic: %v", x)
+		}
+		if a.res.StatusCode == 0 && err != nil {
+			a.failed <- err
+			return
+		}
+		a.WriteHeader(http.StatusOK)
+		_ = a.body.CloseWithError(err) // it cannot fail; nil is the end
+	}()
+	err = handler()
+}
+
+// Header implements [http.ResponseWriter].
+func (a *arrival) Header() http.Header { return a.header }
+
+// WriteHeader implements [http.ResponseWriter].
+func (a *arrival) WriteHeader(status int) {
+	if a.res.StatusCode != 0 || status >= 100 && status <= 199 {
+		return
+	}
+	a.res.StatusCode, a.res.Status = status, statusLine(status)
+	a.res.Header, a.res.ContentLength = a.header.Clone(), httpmsg.ContentLength(a.header)
+	close(a.begun)
+}
+
+// Write implements [http.ResponseWriter].
+func (a *arrival) Write(p []byte) (int, error) {
+	a.WriteHeader(http.StatusOK)
+	return a.body.Write(p)
+}
+
+// FlushError is for [http.ResponseController]. The pipe has no buffer.
+func (*arrival) FlushError() error { return nil }

@@ -1,0 +1,167 @@
+package upstream
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Secrets reads the secrets of namespaces.
+type Secrets interface {
+	// Secret returns a decrypted secret, or false if there is none. The error never contains the value.
+	Secret(ctx context.Context, namespace, name string) (value string, ok bool, err error)
+	// Applied returns a number that has changed by the time a change of a secret is acknowledged.
+	Applied(ctx context.Context) (uint64, error)
+}
+
+// Credentials are the current values of a service's `credential` and `clientCertificate`. Nil means none.
+type Credentials struct {
+	header      string
+	value       []string
+	certificate *tls.Certificate
+	pem         string // that certificate was parsed from
+	index       uint64 // of the store, before reading
+}
+
+// Sign returns r with the credential. It does not modify r, whose header may be logged. A response to TRACE would
+// show the credential to the client, so that method gets none.
+func (c *Credentials) Sign(r *http.Request) *http.Request {
+	if c == nil || c.value == nil || r.Method == http.MethodTrace {
+		return r
+	}
+	out := *r
+	out.Header = make(http.Header, len(r.Header)+1)
+	maps.Copy(out.Header, r.Header)
+	out.Header[c.header] = c.value
+	return &out
+}
+
+// Transport returns the key of t's connections, with the client certificate.
+func (c *Credentials) Transport(t *Target) TransportKey {
+	key := t.Transport
+	if c != nil && key.TLS {
+		key.Certificate = c.certificate
+	}
+	return key
+}
+
+// serviceAuth reads the credentials of one service.
+type serviceAuth struct {
+	res        *resource.Service
+	credential resource.Credential
+	pools      *Pools          // nil until the service is bound
+	overlay    *change.Overlay // of the candidate that the service belongs to, or nil
+	last       atomic.Pointer[Credentials]
+}
+
+// newServiceAuth returns nil for a service without credentials.
+func newServiceAuth(res *resource.Service) *serviceAuth {
+	if res.Credential == nil && res.ClientCertificate == "" {
+		return nil
+	}
+	return &serviceAuth{res: res, credential: resource.CredentialOf(res)}
+}
+
+// Credentials returns what requests to t are authenticated with.
+func (t *Target) Credentials(ctx context.Context) (*Credentials, error) { return t.auth.current(ctx) }
+
+// Credentials returns what the request is authenticated with.
+func (x *Exchange) Credentials() *Credentials { return x.credentials }
+
+// current reads the secrets, unless the store is unchanged since the last time.
+func (a *serviceAuth) current(ctx context.Context) (*Credentials, error) {
+	if a == nil {
+		return nil, nil
+	}
+	if a.pools == nil || a.pools.Secrets == nil {
+		return nil, errors.New("secrets are not available here")
+	}
+	index, err := a.pools.Secrets.Applied(ctx) // not that of the table, which writers of secrets do not wait for
+	if err != nil {
+		return nil, err
+	}
+	last := a.last.Load()
+	if last != nil && last.index == index {
+		return last, nil
+	}
+	var view *change.View // not that of the request: the result is shared
+	if a.overlay != nil {
+		view = a.overlay.View(change.InCanary)
+	}
+	c, ctx := &Credentials{index: index}, view.With(ctx)
+	if err := errors.Join(a.readCredential(ctx, c), a.readCertificate(ctx, c, last)); err != nil {
+		return nil, err
+	}
+	a.last.Store(c)
+	return c, nil
+}
+
+func (a *serviceAuth) readCredential(ctx context.Context, c *Credentials) error {
+	if a.credential.Secret == "" {
+		return nil
+	}
+	return a.read(ctx, "credential.secret", a.credential.Secret, func(secret string) error {
+		value, err := a.credential.HeaderValue(secret)
+		c.header, c.value = a.credential.HeaderName(), []string{value}
+		return err
+	})
+}
+
+// readCertificate keeps the last certificate if it is the same, and so its connections.
+func (a *serviceAuth) readCertificate(ctx context.Context, c, last *Credentials) error {
+	if a.res.ClientCertificate == "" {
+		return nil
+	}
+	return a.read(ctx, "clientCertificate", a.res.ClientCertificate, func(secret string) (err error) {
+		if c.pem = secret; last != nil && last.pem == secret {
+			c.certificate = last.certificate
+			return nil
+		}
+		c.certificate, err = resource.ParseClientCertificate(secret)
+		return err
+	})
+}
+
+// read passes a secret to parse.
+func (a *serviceAuth) read(ctx context.Context, field, name string, parse func(string) error) error {
+	secret, ok, err := a.pools.Secrets.Secret(ctx, a.res.Namespace, name)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s: %w", field, err)
+	case !ok:
+		return fmt.Errorf("%s: secret %s does not exist", field, name)
+	}
+	if err := parse(secret); err != nil {
+		return fmt.Errorf("%s: the secret %s %w", field, name, err)
+	}
+	return nil
+}
+
+// SecretsProblem says what is wrong with the credentials, or returns "".
+func (s *Service) SecretsProblem(ctx context.Context) string {
+	c, err := s.auth.current(ctx)
+	if err != nil {
+		return err.Error() + "; requests get 503"
+	}
+	if c != nil && c.certificate != nil {
+		if problem := resource.CertificateDateProblem(c.certificate, time.Now()); problem != "" {
+			return "clientCertificate: the secret " + s.Resource.ClientCertificate + " " + problem
+		}
+	}
+	return ""
+}
+
+// UseOverlay makes the service of a candidate read that candidate's secrets.
+func (s *Service) UseOverlay(overlay *change.Overlay) {
+	if s.auth != nil {
+		s.auth.overlay = overlay
+	}
+}

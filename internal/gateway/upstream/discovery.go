@@ -1,0 +1,190 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+const (
+	// lookupInterval is the time between two lookups of a name. Go's resolver does not report TTLs.
+	lookupInterval = 5 * time.Second
+	// minLookupInterval applies after a failed lookup or connection.
+	minLookupInterval = time.Second
+	lookupTimeout     = 10 * time.Second
+)
+
+// lookupKey is a name that services discover their upstreams by.
+type lookupKey struct {
+	srv     bool
+	host    string
+	port    string // of the URL; unused with srv
+	servers string // DNS servers, separated by commas; empty for those of the system
+}
+
+// discovered is an address from DNS.
+type discovered struct {
+	address  netip.AddrPort
+	priority int // 0 for the best SRV records
+}
+
+// lookupResult is the last good list, and why the last lookup has failed, if it has.
+type lookupResult struct {
+	endpoints []discovered
+	err       error
+}
+
+// lookup resolves one name again and again.
+type lookup struct {
+	key    lookupKey
+	result atomic.Pointer[lookupResult]
+	ready  chan struct{} // closed when services have the first result
+	wake   chan struct{}
+	stop   context.CancelFunc
+}
+
+// startLookup calls changed after each change of the list.
+func startLookup(key lookupKey, logger func() *zap.Logger, changed func()) *lookup {
+	ctx, stop := context.WithCancel(context.Background())
+	l := &lookup{key: key, ready: make(chan struct{}), wake: make(chan struct{}, 1), stop: stop}
+	l.result.Store(new(lookupResult))
+	go func() {
+		l.refresh(ctx, logger, changed)
+		close(l.ready)
+		for l.sleep(ctx) {
+			l.refresh(ctx, logger, changed)
+		}
+	}()
+	return l
+}
+
+// hurry asks for an early lookup.
+func (l *lookup) hurry() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// sleep waits until the next lookup is due. It returns false if ctx ends.
+func (l *lookup) sleep(ctx context.Context) bool {
+	select {
+	case <-time.After(minLookupInterval):
+	case <-ctx.Done():
+	}
+	select {
+	case <-time.After(lookupInterval - minLookupInterval):
+	case <-l.wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// refresh looks the name up once.
+func (l *lookup) refresh(ctx context.Context, logger func() *zap.Logger, changed func()) {
+	endpoints, err := l.key.resolve(ctx)
+	if ctx.Err() != nil {
+		return
+	}
+	before, log := l.result.Load(), logger().With(zap.String("name", l.key.host))
+	if len(endpoints) == 0 {
+		endpoints = before.endpoints
+		l.hurry()
+	}
+	l.result.Store(&lookupResult{endpoints, err})
+	switch {
+	case err != nil && before.err == nil:
+		log.Warn("service discovery failed", zap.Int("addresses_in_use", len(endpoints)), zap.Error(err))
+	case err == nil && before.err != nil:
+		log.Info("service discovery works again")
+	}
+	if !slices.Equal(endpoints, before.endpoints) {
+		log.Info("discovered addresses have changed", zap.Int("from", len(before.endpoints)), zap.Int("to", len(endpoints)))
+		changed()
+	}
+}
+
+// resolve asks the DNS servers in order, until one has the name. A list that is too long is cut, with an error.
+func (k lookupKey) resolve(ctx context.Context) (endpoints []discovered, err error) {
+	for server := range strings.SplitSeq(k.servers, ",") {
+		if endpoints, err = k.ask(ctx, server); len(endpoints) > 0 {
+			break
+		}
+	}
+	slices.SortFunc(endpoints, func(a, b discovered) int { return cmp.Or(a.address.Compare(b.address), a.priority-b.priority) })
+	endpoints = slices.CompactFunc(endpoints, func(a, b discovered) bool { return a.address == b.address })
+	best := math.MaxInt
+	for _, e := range endpoints {
+		best = min(best, e.priority)
+	}
+	for i := range endpoints {
+		endpoints[i].priority -= best
+	}
+	if len(endpoints) > resource.MaxURLs {
+		return endpoints[:resource.MaxURLs], fmt.Errorf("%s has %d addresses, of which only %d are used", k.host, len(endpoints), resource.MaxURLs)
+	}
+	return endpoints, err
+}
+
+// ask queries one DNS server, or those of the system. SRV targets that do not resolve are left out, with an error.
+func (k lookupKey) ask(ctx context.Context, server string) (endpoints []discovered, err error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	resolver := resolverFor(server)
+	port, _ := strconv.ParseUint(k.port, 10, 16) // it was validated with the URL
+	records := []*net.SRV{{Target: k.host, Port: uint16(port)}}
+	if k.srv {
+		_, records, err = resolver.LookupSRV(ctx, "", "", k.host)
+	}
+	for _, record := range records {
+		ips, failure := resolver.LookupNetIP(ctx, "ip", record.Target)
+		if ctx.Err() != nil {
+			return nil, withServer(cmp.Or(failure, ctx.Err()), server)
+		}
+		err = cmp.Or(err, failure)
+		for _, ip := range ips {
+			endpoints = append(endpoints, discovered{netip.AddrPortFrom(ip.Unmap(), record.Port), int(record.Priority)})
+		}
+	}
+	if len(endpoints) == 0 && err == nil {
+		err = fmt.Errorf("%s has no records", k.host)
+	}
+	return endpoints, withServer(err, server)
+}
+
+// resolverFor returns a resolver that asks server: an IP address with an optional port.
+func resolverFor(server string) *net.Resolver {
+	if server == "" {
+		return net.DefaultResolver
+	}
+	if ip, err := netip.ParseAddr(server); err == nil {
+		server = netip.AddrPortFrom(ip, 53).String()
+	}
+	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, server)
+	}}
+}
+
+// withServer corrects a DNS error, which names the system's server whichever was asked.
+func withServer(err error, server string) error {
+	dns, ok := errors.AsType[*net.DNSError](err)
+	if !ok || server == "" {
+		return err
+	}
+	corrected := *dns
+	corrected.Server = server
+	return &corrected
+}

@@ -1,0 +1,43 @@
+package upstream
+
+import (
+	"errors"
+	"io"
+	"sync"
+)
+
+// buffers holds the large buffers of tunnels.
+var buffers = sync.Pool{New: func() any { return new([32 << 10]byte) }} //nolint:gochecknoglobals // a pool
+
+// passAny copies from a reader that cannot be polled, such as a TLS connection. It waits with a small buffer, and borrows
+// a large one while there is more to read.
+func passAny(to io.Writer, from io.Reader) error {
+	small := make([]byte, 1<<10)
+	for more := false; ; {
+		var err error
+		if more {
+			large := buffers.Get().(*[32 << 10]byte)
+			more, err = passOnce(to, from, large[:])
+			buffers.Put(large)
+		} else {
+			more, err = passOnce(to, from, small)
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// passOnce copies the result of one read, and reports whether that filled the buffer.
+func passOnce(to io.Writer, from io.Reader, buf []byte) (full bool, _ error) {
+	n, err := from.Read(buf)
+	if n > 0 {
+		if _, err := to.Write(buf[:n]); err != nil {
+			return false, err
+		}
+	}
+	return n == len(buf), err
+}

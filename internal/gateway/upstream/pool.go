@@ -1,0 +1,102 @@
+package upstream
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// pool is the upstreams of a service at one time. It never changes: discovery replaces it.
+type pool struct {
+	targets []*Target
+	proxied *Proxied        // nil: the service needs no proxy of its own, or has no targets
+	lookups []*lookup       // of discovery
+	results []*lookupResult // of lookups, that targets were made from
+	bound   bool            // targets have their health
+}
+
+// current returns the pool of the service. Before its first addresses are known, it waits for them.
+func (s *Service) current(ctx context.Context) *pool {
+	p := s.pool.Load()
+	for _, l := range p.lookups {
+		if len(p.targets) > 0 {
+			break
+		}
+		select {
+		case <-l.ready:
+		case <-ctx.Done():
+		}
+		p = s.pool.Load()
+	}
+	return p
+}
+
+// lookupError returns the first failure of discovery, or nil.
+func (p *pool) lookupError() error {
+	for _, l := range p.lookups {
+		if err := l.result.Load().err; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lookupKey returns the name that discovery looks up for a configured target, if any.
+func (s *Service) lookupKey(t *Target, options *Options) (lookupKey, bool) {
+	if s.Resource.Discovery == "" || !t.Transport.Named || !options.Discover {
+		return lookupKey{}, false
+	}
+	key := lookupKey{srv: s.Resource.Discovery == resource.DiscoverySRV, servers: strings.Join(options.Resolvers, ",")}
+	key.host, key.port, _ = net.SplitHostPort(t.Dial) // it was joined from them
+	if len(s.resolvers) > 0 {
+		key.servers = strings.Join(s.resolvers, ",")
+	}
+	return key, true
+}
+
+// newPool expands the configured targets. With discovery, there is a result for each one that has a name.
+func (s *Service) newPool(lookups []*lookup, results []*lookupResult) *pool {
+	p := &pool{lookups: lookups, results: results, bound: true}
+	for _, configured := range s.targets {
+		if len(results) == 0 || !configured.Transport.Named {
+			t := *configured
+			p.targets = append(p.targets, &t)
+			continue
+		}
+		for _, e := range results[0].endpoints {
+			p.targets = append(p.targets, configured.at(e, s.Resource.Discovery == resource.DiscoverySRV))
+		}
+		results = results[1:]
+	}
+	dials := sha256.New()
+	for i, t := range p.targets {
+		t.Index = i
+		fmt.Fprintln(dials, t.Dial)
+	}
+	if s.proxied != nil && len(p.targets) > 0 {
+		p.proxied = &Proxied{Key: sha256.Sum256(dials.Sum(s.proxied.Key[:])), Service: s.Resource, Targets: p.targets}
+	}
+	return p
+}
+
+// at returns a configured target at a discovered address. The Host header and the TLS name stay those of the URL,
+// less the labels that name an SRV service and protocol.
+func (t *Target) at(e discovered, srv bool) *Target {
+	own := *t
+	own.Dial, own.priority, own.Transport.Named = e.address.String(), e.priority, false
+	name, _, _ := net.SplitHostPort(t.Dial) // it was joined from them
+	if srv {
+		for strings.HasPrefix(name, "_") && strings.Contains(name, ".") {
+			_, name, _ = strings.Cut(name, ".")
+		}
+		own.Host = name
+	}
+	if own.Transport.TLS {
+		own.Transport.ServerName = strings.TrimSuffix(name, ".")
+	}
+	return &own
+}

@@ -1,0 +1,115 @@
+package upstream
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Proxies owns the reverse proxies of the services that have a `proxy` object.
+type Proxies interface {
+	// Try checks the `proxy` object of a service that is otherwise valid. An invalid field is a *resource.FieldError.
+	Try(*Proxied) error
+	// Keep creates the proxies of some services and retires all others, on which requests in flight finish. Calls do not
+	// overlap.
+	Keep([]*Proxied)
+	// Health returns the results of a service's health checks, in the order of its targets.
+	Health(*Proxied) (Health, error)
+}
+
+// Proxied is a service with an object `proxy`, compiled.
+type Proxied struct {
+	// Key is equal for services that can share a proxy.
+	Key [sha256.Size]byte
+	// Service is the resource.
+	Service *resource.Service
+	// Targets are its upstreams, in the order of its URLs. Equal keys have equal addresses.
+	Targets []*Target
+}
+
+// Overrides are the decisions that a `proxy` object takes over from the fields of its service.
+type Overrides struct {
+	// Retries: whether to try again is not up to the exchange.
+	Retries bool
+	// Timeout: how long to wait for response headers is not up to the exchange.
+	Timeout bool
+	// Host: the header is as the proxy has set it.
+	Host bool
+}
+
+// newProxied returns nil for a service without a `proxy` object.
+func newProxied(s *Service) (*Proxied, error) {
+	if s.Resource.Proxy == nil {
+		return nil, nil
+	}
+	// An edit that the proxy does not notice keeps it, and the results of its health checks. With stream_close_delay,
+	// every edit is to end the streams.
+	own := *s.Resource
+	if !bytes.Contains(own.Proxy, []byte(`"stream_close_delay"`)) {
+		own.Tags, own.Use, own.RetryOn, own.HideDGateHeaders, own.DisableQueryParams = nil, nil, nil, false, false
+		own.RetryTimeout, own.RequestTimeout, own.TotalTimeout = 0, 0, 0
+	}
+	data, err := resource.Encode(&own)
+	if err != nil {
+		return nil, fmt.Errorf("service %s: %w", s.Resource.Name, err)
+	}
+	return &Proxied{Key: sha256.Sum256(data), Service: s.Resource, Targets: s.targets}, nil
+}
+
+// beyond returns an error that names what a target needs beyond its address, or nil.
+func (s *Service) beyond(t *Target) error {
+	var need string
+	switch {
+	case t.Transport.TLS:
+		need = "TLS"
+	case t.Transport.HTTP2:
+		need = "HTTP/2 without TLS"
+	case t.path != "" && t.path != "/" || t.query != "":
+		need = "the path or query of its URL"
+	case s.Resource.ConnectTimeout != 0 || s.Resource.RequestTimeout != 0 || s.Resource.TotalTimeout != 0:
+		need = "its timeouts"
+	case s.auth != nil:
+		need = "its credentials"
+	case len(s.Resource.RetryOn) > 0:
+		need = "retryOn"
+	case s.Resource.Proxy != nil:
+		need = "its proxy settings"
+	case s.Resource.Use != nil:
+		need = "its policies"
+	default:
+		return nil
+	}
+	return fmt.Errorf("service %s/%s needs %s", s.Resource.Namespace, s.Resource.Name, need)
+}
+
+// Proxied is the service of the request if it has a proxy of its own, or nil.
+func (x *Exchange) Proxied() *Proxied { return x.pool.proxied }
+
+// Override leaves some decisions to the service's proxy.
+func (x *Exchange) Override(o Overrides) { x.overrides = o }
+
+// Dials returns the host:port of each upstream. If the service needs more than its addresses, beyond says what.
+func (s *Service) Dials(ctx context.Context) (dials []string, beyond error) {
+	for _, target := range s.current(ctx).targets {
+		if !slices.Contains(dials, target.Dial) {
+			dials = append(dials, target.Dial)
+		}
+		if beyond == nil {
+			beyond = s.beyond(target)
+		}
+	}
+	return dials, beyond
+}
+
+// TryProxy reports what is wrong with the `proxy` object of a service that is otherwise valid.
+func TryProxy(proxies Proxies, res *resource.Service) error {
+	s, err := Compile(res, nil)
+	if err != nil {
+		return err
+	}
+	return proxies.Try(s.proxied)
+}

@@ -1,0 +1,130 @@
+package upstream
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"go.opentelemetry.io/otel/propagation"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// UpstreamRequest begins an attempt, and returns its request for the selected target. It modifies the header of req. The
+// context is ctx, bounded by the service's timeouts.
+func (x *Exchange) UpstreamRequest(ctx context.Context, req *http.Request) *http.Request {
+	svc, t := x.Service.Resource, x.target
+	limit := time.Duration(svc.RequestTimeout)
+	if x.overrides.Timeout {
+		limit = 0
+	}
+	x.begin(ctx, limit)
+	x.follow()
+	out := req.WithContext(x.ctx)
+	out.URL = x.url(t, req.URL)
+	x.content = nil
+	if x.retry != nil && x.retry.body != nil && hasContent(req, nil) {
+		out.Body = io.NopCloser(bytes.NewReader(x.retry.body))
+	} else if x.timer != nil && req.GetBody == nil && hasContent(req, nil) { // with GetBody, it is in memory
+		out.Body = watchedBody{req.Body, x.timer}
+	}
+	if req.ContentLength < 0 && req.Body != nil && idempotent(req.Method) {
+		x.content = &content{ReadCloser: out.Body}
+		out.Body = x.content
+	}
+	if x.Get {
+		out.Method = http.MethodGet
+	}
+	switch {
+	case x.overrides.Host: // it is as wanted
+	case x.Host != "":
+		out.Host = x.Host
+	case !x.PreserveHost:
+		out.Host = t.Host
+	}
+	h := out.Header
+	own := [...][]string{x.Route, x.Service.name, x.Service.namespace, x.pools.options.Load().Tags}
+	for i, name := range ownHeaders {
+		if own[i] == nil || svc.HideDGateHeaders {
+			delete(h, name)
+		} else {
+			h[name] = own[i]
+		}
+	}
+	if auth := x.Service.auth; auth != nil && auth.credential.Secret != "" && !t.Transport.Scripted {
+		delete(h, auth.credential.HeaderName())
+	}
+	if x.span != nil && h["Traceparent"] != nil { // Caddy has asked for it to be passed on
+		propagation.TraceContext{}.Inject(x.ctx, propagation.HeaderCarrier(h))
+	}
+	if x.Readable {
+		httpmsg.AcceptReadable(h)
+	}
+	return out
+}
+
+// ownHeaders say where a request was routed. Those that a client sent are removed.
+var ownHeaders = [...]string{"X-Dgate-Route", "X-Dgate-Service", "X-Dgate-Namespace", "X-Dgate-Tags"}
+
+// RemoveOwnHeaders removes the X-DGate-* headers that a client has sent.
+func RemoveOwnHeaders(h http.Header) {
+	for _, name := range ownHeaders {
+		delete(h, name)
+	}
+}
+
+// url returns the URL of the request at a target.
+func (r *Request) url(t *Target, in *url.URL) *url.URL {
+	out := &url.URL{Scheme: t.Scheme, Host: t.Dial, RawQuery: in.RawQuery, ForceQuery: in.ForceQuery}
+	if r.Service.Resource.DisableQueryParams {
+		out.RawQuery, out.ForceQuery = "", false
+	}
+	out.RawQuery = joinQuery(t.query, out.RawQuery)
+	base, path := t.path, r.Path
+	if r.OwnPath {
+		path = urlpath.Clean("/" + strings.TrimPrefix(in.EscapedPath(), "/"))
+	} else if r.Slash {
+		base = strings.TrimSuffix(base, "/") + "/"
+	}
+	urlpath.Set(out, joinPath(base, path))
+	return out
+}
+
+// URLs returns the URL of the request at each of the service's URLs.
+func (r Request) URLs(in *url.URL) (all []string) {
+	for _, t := range r.Service.targets {
+		u := r.url(t, in)
+		u.Host = t.Host
+		all = append(all, u.String())
+	}
+	return all
+}
+
+// joinPath appends a request's path to that of a service URL. Both are escaped, and so is the result, which begins with a
+// slash. It ends in a slash only if the last of the two that is not empty does.
+func joinPath(service, request string) string {
+	request = strings.TrimPrefix(request, "/")
+	if request == "" {
+		if service == "" {
+			return "/"
+		}
+		return service
+	}
+	return strings.TrimSuffix(service, "/") + "/" + request
+}
+
+// joinQuery merges the query of a service URL with the client's.
+func joinQuery(service, client string) string {
+	switch {
+	case service == "":
+		return client
+	case client == "":
+		return service
+	}
+	return service + "&" + client
+}

@@ -1,0 +1,241 @@
+package upstream
+
+import (
+	"bytes"
+	"crypto/tls"
+	"fmt"
+	"math"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// Target is one upstream, ready to be dialled.
+type Target struct {
+	// Dial is host:port.
+	Dial string
+	// Scheme is http or https.
+	Scheme string
+	// Host is the Host header, unless the route preserves the client's.
+	Host string
+	// Transport selects its connections.
+	Transport TransportKey
+	// Index is its place among the current upstreams of its service.
+	Index int
+
+	url         string // as the service has it
+	origin      string // host:port of that URL
+	path, query string // escaped; appended to, and merged with, the request's
+	priority    int
+	health      *passiveHealth // nil: it is not tracked
+	auth        *serviceAuth   // nil: it gets no credentials
+}
+
+// label is the URL without its query, or the origin of one that a script has chosen.
+func (t *Target) label() string {
+	if t.url == "" {
+		return t.Scheme + "://" + t.Dial
+	}
+	label, _, _ := strings.Cut(t.url, "?")
+	return label
+}
+
+func (t *Target) skipped() bool { return t.health != nil && t.health.skipped.Load() }
+
+// Checked records the result of an active health check, and whether that connected to the target's own address.
+func (t *Target) Checked(result string, connected bool) {
+	if t.health != nil {
+		t.health.noteCheck(result, connected)
+	}
+}
+
+// TransportKey is equal for targets that can share a connection pool.
+type TransportKey struct {
+	// TLS connects by TLS.
+	TLS bool
+	// SkipVerify accepts any certificate.
+	SkipVerify bool
+	// HTTP2 speaks HTTP/2 and nothing else; without TLS that is h2c.
+	HTTP2 bool
+	// ConnectTimeout bounds dialling; 0 means the proxy's default.
+	ConnectTimeout time.Duration
+	// Named targets are dialled by a name, which may stand for another address tomorrow.
+	Named bool
+	// Scripted targets were chosen by a script and not by the service: they are under the rules of fetch.
+	Scripted bool
+	// ServerName is the name that the certificate of a discovered address must have.
+	ServerName string
+	// Certificate is the client certificate, or nil.
+	Certificate *tls.Certificate
+}
+
+// Service is a service as routes use it.
+type Service struct {
+	Resource  *resource.Service
+	targets   []*Target      // one for each URL
+	proxied   *Proxied       // with those; nil: it needs no proxy of its own
+	turn      *atomic.Uint32 // whose turn it is; kept when the service is compiled again
+	pool      *atomic.Pointer[pool]
+	auth      *serviceAuth
+	resolvers []string // of its `proxy` object
+	checks    bool     // whether that may have health checks
+	replayed  bool     // it belongs to a rehearsal, which has one recorded response
+	Stats     *Stats
+
+	namespace, name []string // the values of X-DGate-Namespace and X-DGate-Service
+}
+
+// Compile prepares a service. It keeps the counters of prev, its previous version, which may be nil.
+func Compile(res *resource.Service, prev *Service) (*Service, error) {
+	s := &Service{
+		Resource: res, turn: new(atomic.Uint32), pool: new(atomic.Pointer[pool]), Stats: new(Stats),
+		namespace: []string{res.Namespace}, name: []string{res.Name},
+		auth: newServiceAuth(res), checks: bytes.Contains(res.Proxy, []byte(`"health_checks"`)),
+	}
+	if res.Discovery != "" {
+		s.resolvers = resource.Resolvers(res)
+	}
+	if prev != nil {
+		s.turn, s.Stats = prev.turn, prev.Stats
+	}
+	for i, raw := range res.URLs {
+		u, err := url.Parse(raw)
+		if err != nil {
+			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
+		}
+		t, err := s.target(u)
+		if err != nil {
+			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
+		}
+		t.Index, t.url, t.auth = i, raw, s.auth
+		s.targets = append(s.targets, t)
+	}
+	var err error
+	s.proxied, err = newProxied(s)
+	s.pool.Store(&pool{targets: s.targets, proxied: s.proxied})
+	return s, err
+}
+
+// target turns a URL into a Target with the settings of s.
+func (s *Service) target(u *url.URL) (*Target, error) {
+	t := &Target{
+		Host: u.Host, path: u.EscapedPath(), query: u.RawQuery,
+		Transport: TransportKey{HTTP2: s.Resource.HTTP2Only, ConnectTimeout: time.Duration(s.Resource.ConnectTimeout)},
+	}
+	if t.path != "" {
+		t.path = urlpath.Clean("/" + strings.TrimLeft(t.path, "/"))
+		for strings.Contains(t.path, "//") { // it is written by hand
+			t.path = strings.ReplaceAll(t.path, "//", "/")
+		}
+	}
+	port := "80"
+	switch strings.ToLower(u.Scheme) {
+	case "http", "ws":
+	case "h2c":
+		t.Transport.HTTP2 = true
+	case "https", "wss":
+		t.Transport.TLS, t.Transport.SkipVerify, port = true, s.Resource.TLSSkipVerify, "443"
+	default:
+		return nil, fmt.Errorf("scheme %q is not http, https, h2c, ws or wss", u.Scheme)
+	}
+	t.Scheme = "http"
+	if t.Transport.TLS {
+		t.Scheme = "https"
+	}
+	host := u.Hostname()
+	if host == "" || strings.ContainsAny(u.Host, "{}/ ") {
+		return nil, fmt.Errorf("invalid host %q", u.Host)
+	}
+	if p := u.Port(); p != "" {
+		port = p
+	}
+	t.Dial = net.JoinHostPort(host, port)
+	t.origin = t.Dial
+	_, noIP := netip.ParseAddr(host)
+	t.Transport.Named = noIP != nil
+	return t, nil
+}
+
+// scripted returns the targets for a URL that a script has chosen. Those of the service's own host and port keep their
+// health, their credentials and their discovered addresses.
+func (s *Service) scripted(u *url.URL, p *pool) (targets []*Target, _ error) {
+	chosen, err := s.target(u)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range p.targets {
+		same := func(other *Target) bool { return other.Dial == t.Dial }
+		if t.origin == chosen.Dial && t.Scheme == chosen.Scheme && !slices.ContainsFunc(targets, same) {
+			own := *t
+			own.path, own.query, own.Transport.HTTP2 = chosen.path, chosen.query, chosen.Transport.HTTP2
+			if t.Dial == t.origin {
+				own.Host = chosen.Host
+			}
+			targets = append(targets, &own)
+		}
+	}
+	if targets == nil {
+		chosen.Transport.Scripted = true
+		targets = []*Target{chosen}
+	}
+	return targets, nil
+}
+
+// nextTurn counts a request for round robin.
+func (s *Service) nextTurn(p *pool) int {
+	if len(p.targets) < 2 {
+		return 0
+	}
+	return int((s.turn.Add(1) - 1) & math.MaxInt32)
+}
+
+// Stats counts the attempts to reach the upstreams of one service.
+type Stats struct {
+	// Took is the time until the response headers or the failure.
+	Took telemetry.Durations
+	// Failures counts attempts without a response, unless the client has left.
+	Failures atomic.Uint64
+
+	used     atomic.Bool // an attempt has begun
+	statuses telemetry.Counters[int]
+	meter    traffic.Meter
+}
+
+// Totals implements [traffic.Source].
+func (s *Stats) Totals(c *traffic.Counts) {
+	s.Took.AddTo(c)
+	for status, n := range s.statuses.All {
+		c.AddStatus(status, n)
+	}
+}
+
+// HasBasePath reports whether a URL of the service, which may be nil, has a path.
+func (s *Service) HasBasePath() bool {
+	return s != nil && slices.ContainsFunc(s.targets, func(t *Target) bool { return len(t.path) > 1 })
+}
+
+// Keys returns the service and the secrets of its credentials.
+func (s *Service) Keys() []resource.Key {
+	return append(CredentialKeys(s.Resource), s.Resource.Key())
+}
+
+func CredentialKeys(s *resource.Service) (keys []resource.Key) {
+	if s.Credential == nil && s.ClientCertificate == "" {
+		return nil
+	}
+	for _, name := range [...]string{resource.CredentialOf(s).Secret, s.ClientCertificate} {
+		if name != "" {
+			keys = append(keys, resource.Key{Kind: "secret", Namespace: s.Namespace, Name: name})
+		}
+	}
+	return keys
+}

@@ -1,0 +1,183 @@
+package upstream
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// tunnel is an upgraded connection, such as a WebSocket. It is the response writer of the [Forwarder], which returns after
+// the handshake. The tunnel then copies in both directions, with little memory while the connection is idle.
+type tunnel struct {
+	http.ResponseWriter
+	x *Exchange
+
+	client    net.Conn
+	buffers   *bufio.ReadWriter // of client, for the handshake
+	upstream  io.ReadWriteCloser
+	begun     atomic.Bool
+	websocket bool
+}
+
+// errTunnel makes the forwarder return.
+var errTunnel = errors.New("connection hijacked by the gateway")
+
+// mayUpgrade reports whether a request may become a tunnel. A service's own proxy handles its upgrades itself.
+func (x *Exchange) mayUpgrade(r *http.Request) bool {
+	return r.ProtoMajor == 1 && r.Header["Upgrade"] != nil && x.Proxied() == nil
+}
+
+// tunnels is the [Forwarder] of an exchange that may upgrade.
+type tunnels struct {
+	Forwarder
+	x *Exchange
+}
+
+// Forward implements [Forwarder]. It returns when the tunnel has ended, if there is one.
+func (f tunnels) Forward(w http.ResponseWriter, r *http.Request) error {
+	t := &tunnel{ResponseWriter: w, x: f.x, websocket: strings.EqualFold(r.Header.Get("Upgrade"), "websocket")}
+	f.x.tunnel = t
+	err := onOwnStack(func() error { return f.Forwarder.Forward(t, r) })
+	if t.begun.Load() {
+		t.carry(r.Context())
+	}
+	return err
+}
+
+// onOwnStack runs f on a stack of its own, so that this one does not grow with it.
+func onOwnStack(f func() error) (err error) {
+	var panicked any
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() { panicked = recover() }()
+		err = f()
+	}()
+	<-done
+	if panicked != nil {
+		panic(panicked)
+	}
+	return err
+}
+
+// Unwrap is for [http.ResponseController].
+func (t *tunnel) Unwrap() http.ResponseWriter { return t.ResponseWriter }
+
+// Hijack implements [http.Hijacker].
+func (t *tunnel) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffered, err := http.NewResponseController(t.ResponseWriter).Hijack()
+	if err != nil {
+		return nil, nil, err
+	}
+	t.client, t.buffers = conn, buffered
+	return &clientEnd{conn, t}, buffered, nil
+}
+
+// intercept has a forwarder see the tunnel in place of the connection to the upstream.
+func (t *tunnel) intercept(res *http.Response) {
+	if body, ok := res.Body.(io.ReadWriteCloser); ok && res.StatusCode == http.StatusSwitchingProtocols {
+		t.upstream = body
+		res.Body = &upstreamEnd{body, t}
+	}
+}
+
+// carry copies in both directions, until both have ended or one has failed.
+func (t *tunnel) carry(ctx context.Context) {
+	defer t.close()
+	defer t.x.pools.tunnels.add(t)()
+	defer context.AfterFunc(ctx, t.close)()
+	*t.buffers.Reader, *t.buffers.Writer = bufio.Reader{}, bufio.Writer{} // net/http keeps them until the tunnel ends
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		t.ended(t.upstream, pass(t.upstream, t.client))
+	}()
+	t.ended(t.client, t.listen())
+	<-done
+}
+
+// listen copies from the upstream to the client.
+func (t *tunnel) listen() error {
+	conn, ok := t.x.conn.(*net.TCPConn)
+	if !ok {
+		return passAny(t.client, t.upstream)
+	}
+	// First drain the bytes that the transport has buffered with the response headers.
+	if err := conn.SetReadDeadline(time.Unix(1, 0)); err != nil {
+		return err
+	}
+	if err := passAny(t.client, t.upstream); !errors.Is(err, os.ErrDeadlineExceeded) {
+		return err
+	}
+	if err := conn.SetReadDeadline(time.Time{}); err != nil {
+		return err
+	}
+	return pass(t.client, conn)
+}
+
+// ended half-closes one side after the other has finished sending. After an error, or without CloseWrite, it closes both.
+func (t *tunnel) ended(side any, err error) {
+	if half, ok := side.(interface{ CloseWrite() error }); ok && err == nil {
+		err = half.CloseWrite()
+	} else {
+		err = errTunnel
+	}
+	if err != nil {
+		t.close()
+	}
+}
+
+func (t *tunnel) close() {
+	t.client.Close()   //nolint:errcheck // the tunnel has ended
+	t.upstream.Close() //nolint:errcheck // as above
+}
+
+// clientEnd and upstreamEnd stand in for the connections. When the forwarder starts to copy, it gets errTunnel, and can no
+// longer close them.
+type (
+	clientEnd struct {
+		net.Conn
+		t *tunnel
+	}
+	upstreamEnd struct {
+		io.ReadWriteCloser
+		t *tunnel
+	}
+)
+
+// WriteTo implements [io.WriterTo].
+func (c *clientEnd) WriteTo(io.Writer) (int64, error) { return 0, c.t.begin() }
+
+// ReadFrom implements [io.ReaderFrom].
+func (c *clientEnd) ReadFrom(io.Reader) (int64, error) { return 0, c.t.begin() }
+
+func (t *tunnel) begin() error {
+	t.begun.Store(true)
+	return errTunnel
+}
+
+// Close implements [net.Conn].
+func (c *clientEnd) Close() error { return c.t.unlessBegun(c.Conn) }
+
+// Close implements [io.Closer].
+func (u *upstreamEnd) Close() error { return u.t.unlessBegun(u.ReadWriteCloser) }
+
+func (t *tunnel) unlessBegun(c io.Closer) error {
+	if t.begun.Load() {
+		return nil
+	}
+	return c.Close()
+}
+
+var (
+	_ http.Hijacker = (*tunnel)(nil)
+	_ io.WriterTo   = (*clientEnd)(nil)
+	_ io.ReaderFrom = (*clientEnd)(nil)
+)

@@ -1,0 +1,62 @@
+package upstream
+
+import (
+	"crypto/rand"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// openTunnels are the tunnels of a gateway. They belong to no configuration, so a reload leaves them alone.
+type openTunnels struct {
+	mu  sync.Mutex
+	all map[*tunnel]struct{}
+}
+
+func (o *openTunnels) add(t *tunnel) (remove func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.all == nil {
+		o.all = map[*tunnel]struct{}{}
+	}
+	o.all[t] = struct{}{}
+	return func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		delete(o.all, t)
+	}
+}
+
+// closeTimeout bounds closing all tunnels, so that a peer that does not read cannot delay the shutdown.
+const closeTimeout = time.Second
+
+// CloseTunnels closes all tunnels. As with Caddy's proxy, both sides of a WebSocket get a close frame.
+func (ps *Pools) CloseTunnels() {
+	o := &ps.tunnels
+	o.mu.Lock()
+	all := slices.Collect(maps.Keys(o.all))
+	o.mu.Unlock()
+	late := time.Now().Add(closeTimeout)
+	for _, t := range all {
+		if t.websocket {
+			t.goAway(late)
+		}
+		t.close()
+	}
+}
+
+// goAway sends close frames with the status 1001. The one to the upstream is masked, like all frames of a client.
+func (t *tunnel) goAway(late time.Time) {
+	const closes, masked, high, low = 0x88, 0x80, 1001 >> 8, 1001 & 0xff
+	mask := make([]byte, 4)
+	_, _ = rand.Read(mask)
+	say := func(to io.Writer, frame ...byte) { _, _ = to.Write(frame) } // whether it arrives does not matter
+	_ = t.client.SetWriteDeadline(late)
+	say(t.client, closes, 2, high, low)
+	if t.x.conn != nil {
+		_ = t.x.conn.SetWriteDeadline(late)
+	}
+	say(t.upstream, closes, masked|2, mask[0], mask[1], mask[2], mask[3], high^mask[0], low^mask[1])
+}

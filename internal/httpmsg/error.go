@@ -1,0 +1,54 @@
+// Package httpmsg has helpers for HTTP requests and responses, and the error that carries a status.
+package httpmsg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+)
+
+// StatusClientClosed is the status in the access log if the client left before the response.
+const StatusClientClosed = 499
+
+// StatusError is why a request failed, with the status that its client gets.
+type StatusError struct {
+	// Status is the HTTP status.
+	Status int
+	// Allow lists the methods of the path, for 405.
+	Allow []string
+	// RetryAfter is the value of Retry-After for a 503. Zero omits the header.
+	RetryAfter time.Duration
+	// Err is for logs, never for the client.
+	Err error
+	// Logged reports that it has been logged at level ERROR.
+	Logged bool
+}
+
+func (e *StatusError) Error() string {
+	return fmt.Sprintf("%d %s: %v", e.Status, http.StatusText(e.Status), e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *StatusError) Unwrap() error { return e.Err }
+
+// Errorf returns a StatusError with a message for the log.
+func Errorf(status int, format string, args ...any) *StatusError {
+	return &StatusError{Status: status, Err: fmt.Errorf(format, args...)}
+}
+
+// UpstreamError adds the status to the error of an upstream that was unreachable or did not respond.
+func UpstreamError(ctx context.Context, err error) *StatusError {
+	if ctx.Err() != nil {
+		return &StatusError{Status: StatusClientClosed, Err: err}
+	}
+	if se, ok := errors.AsType[*StatusError](err); ok {
+		return se
+	}
+	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
+		return &StatusError{Status: http.StatusGatewayTimeout, Err: err}
+	}
+	return &StatusError{Status: http.StatusBadGateway, Err: err}
+}
