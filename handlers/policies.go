@@ -61,7 +61,7 @@ func (p *Policies) TryCondition(when string) (warnings []string, err error) {
 }
 
 // Holds implements [gateway.Conditions].
-func (p *Policies) Holds(condition *gateway.Chain, r *http.Request, as router.Reading) (bool, error) {
+func (p *Policies) Holds(condition *gateway.Chain, r *http.Request, as router.Reading) (holds bool, repeats int, _ error) {
 	return p.chains.Holds(condition, r, as)
 }
 
@@ -79,7 +79,7 @@ func (p *Policies) Problem() error { return p.chains.Problem() }
 
 // Serve sends a request through the chain of its route, and to next if all steps admit it.
 func (p *Policies) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	return p.chains.Serve(m.Chain(), m, w, r, next)
+	return p.chains.Serve(m, w, r, next)
 }
 
 // Purge delivers a message that another node has announced. nil means that messages were missed.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -45,7 +46,7 @@ func serve(t *testing.T, p *Policies, chain *gateway.Chain, sent *http.Request, 
 	w := httptest.NewRecorder()
 	r := caddyhttp.PrepareRequest(sent, caddy.NewReplacer(), w, nil)
 	caddyhttp.SetVar(r.Context(), caddyhttp.ClientIPVarKey, client)
-	err := p.chains.Serve(chain, gateway.Match{}, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+	err := p.chains.Serve(gateway.Match{Route: &gateway.Route{Route: new(router.Route), Chain: chain}}, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		sent.Body = r.Body // the test can read what the upstream would
 		w.Header().Set("Access-Control-Allow-Origin", "of the upstream")
 		return json.NewEncoder(w).Encode(r.Header)

@@ -35,8 +35,11 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	out := &request.Writer{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, Headers: h.headers, Request: r}
 	route := h.match(r)
 	if h.fallsThrough(route.Err) {
-		route.rollout.FallThrough(h.fallsThrough)
-		return next.ServeHTTP(w, r)
+		if route.Match.Routing.Ambiguity == nil {
+			route.rollout.FallThrough(h.fallsThrough)
+			return next.ServeHTTP(w, r)
+		}
+		return h.fallThroughVerified(&route, out, r, next)
 	}
 	out.Responding = route.rollout.Responding()
 	route.state.State.Watched = h.app.Gateway().Tail.Watched()
@@ -44,6 +47,7 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	defer func() { h.record(&route, r, out, err) }()
 	if err = h.run(&route, out, r); err != nil {
 		out.AddGlobalHeaders()
+		route.state.NoteRejection(err)
 		written := h.writeProblem(&route, out, r, err)
 		switch {
 		case h.offline:
@@ -87,6 +91,26 @@ func (h *Gateway) fallsThrough(err error) bool {
 	return h.Fallthrough && err != nil && (request.StatusOf(err) == http.StatusNotFound || request.StatusOf(err) == http.StatusForbidden)
 }
 
+// fallThroughVerified passes a request to next that an upstream may take for one of a guarded route, if it meets the guards.
+func (h *Gateway) fallThroughVerified(route *routing, out *request.Writer, r *http.Request, next caddyhttp.Handler) error {
+	passed := false
+	err := h.app.Policies().chains.Verify(route.Match, out, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error {
+		passed = true
+		return nil
+	}))
+	if passed {
+		route.rollout.FallThrough(h.fallsThrough)
+		return next.ServeHTTP(out.ResponseWriter, r)
+	}
+	route.state.NoteRejection(err)
+	out.Complete = err == nil || h.writeProblem(route, out, r, err)
+	h.record(route, r, out, err)
+	if out.Complete {
+		return nil
+	}
+	return request.HandlerError(out, err, h.debug)
+}
+
 // run sends a request through the policies and hooks of its route, and to its upstream.
 func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) error {
 	if route.Err != nil {
@@ -99,13 +123,14 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 	if h.debug && match.Module() != "" {
 		w.Header().Set(moduleHeader, match.Module())
 	}
+	route.state.Admitted = false // by the route of an earlier handler
 	route.state.Names, route.state.Stats, route.state.Revision = match.Names(), match.Stats(), match.Revision()
 	match.Stats().InFlight.Add(1)
 	defer match.Stats().InFlight.Add(-1)
 	if match.RunsScripts() {
 		r = telemetry.WithClientTrace(r)
 	}
-	if match.Chain() == nil {
+	if !match.HasSteps() {
 		return gw.Serve(w, r, match, client, &route.state.Trace, h.app.Proxy())
 	}
 	return h.app.Policies().Serve(match, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {

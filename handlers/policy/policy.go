@@ -131,13 +131,7 @@ func Register(spec Spec) {
 		Counters: spec.Counters,
 		Traits: func(data json.RawMessage) policyinfo.Traits {
 			handler, traits, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
-			_, caches := handler.(Cacher)
-			return policyinfo.Traits{
-				Guard: traits.Guard, Access: traits.Access, KeepsRequest: traits.KeepsRequest,
-				IdentityHeaders: traits.IdentityHeaders, Caches: caches, Level: traits.Level,
-				RewritesPath: traits.RewritesPath, Preflights: traits.Phase == PhaseCORS,
-				ReportsUsage: traits.ReportsUsage, NeedsUsage: traits.NeedsUsage,
-			}
+			return traits.classify(handler)
 		},
 	})
 }

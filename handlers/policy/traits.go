@@ -8,6 +8,8 @@ type Traits struct {
 	Phase Phase
 	// Guard says whether the policy rejects clients for who they are, for exposure warnings and the audit.
 	Guard Guard
+	// Rejects says that a policy can reject requests although it is [NoGuard] and its phase does not imply that.
+	Rejects bool
 	// Access says which changes to a guard's options need no exposure warning.
 	Access Access
 	// KeepsRequest promises that the policy does not rewrite requests, so that adding it before a conditional guard
@@ -34,6 +36,22 @@ type Traits struct {
 	CredentialHeaders, CredentialParams []string
 	// Level is the feature level that all nodes need before the step can be stored. Only built-in policies set it.
 	Level int
+}
+
+// classify derives what the gateway needs to know about a step.
+func (t Traits) classify(handler Handler) policyinfo.Traits {
+	_, caches := handler.(Cacher)
+	judges := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage // by the client alone
+	return policyinfo.Traits{
+		Guard: t.Guard, Access: t.Access, KeepsRequest: t.KeepsRequest, IdentityHeaders: t.IdentityHeaders, Level: t.Level,
+		RewritesPath: t.RewritesPath, ReportsUsage: t.ReportsUsage, NeedsUsage: t.NeedsUsage, Caches: caches,
+		Preflights:   t.Phase == PhaseCORS,
+		Admits:       t.Guard == KnownGuard,
+		NeverRejects: t.Guard == NoGuard && !t.Rejects && (t.Phase < PhaseAccess || t.Phase > PhaseValidation),
+		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && judges,
+		Delivers:     caches || t.Phase == PhaseDelivery && t.Guard == NoGuard,
+		Opaque:       t.Guard == UnknownGuard && t.Rehearsal != Run,
+	}
 }
 
 // Phase is a position in a chain.

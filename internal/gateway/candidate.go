@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -92,6 +93,7 @@ func (g *Gateway) MatchCandidate(t *Candidate, ns string, r *http.Request) (Matc
 // SameMatch reports whether two tables treat a request alike, as far as matching decides that.
 func SameMatch(a Match, aErr error, b Match, bErr error) bool {
 	return a.Route == b.Route && sameRejection(statusOf(aErr), statusOf(bErr)) && sameRejection(a.Routing.Rejection, b.Routing.Rejection) &&
+		sameAmbiguity(a.Routing.Ambiguity, b.Routing.Ambiguity) &&
 		(aErr == nil || a.ErrorFormat() == b.ErrorFormat())
 }
 
@@ -112,6 +114,10 @@ func statusOf(err error) *httpmsg.StatusError {
 	return status
 }
 
+func sameAmbiguity(a, b *router.Ambiguity) bool {
+	return a == b || a != nil && b != nil && slices.Equal(a.Routes, b.Routes)
+}
+
 func sameRejection(a, b *httpmsg.StatusError) bool {
 	return a == b || a != nil && b != nil && a.Status == b.Status && slices.Equal(a.Allow, b.Allow)
 }
@@ -120,7 +126,7 @@ func sameRejection(a, b *httpmsg.StatusError) bool {
 // the route itself is unchanged.
 func (t *Candidate) MayReach(m Match) bool {
 	p := m.Route
-	if p == nil || p.Chain == nil && p.Bundle == nil {
+	if p == nil || !m.HasSteps() && p.Bundle == nil {
 		return false
 	}
 	return t.Overlay.ChangesAny(p.Names.Namespace, "secret", "consumer", "key", "service") ||

@@ -94,7 +94,7 @@ func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles s
 	if route.When != "" {
 		p.When = &Chain{Key: sha256.Sum256([]byte("when " + route.When)), When: route.When}
 	}
-	if p.Chain, err = newChain(objs, route, p.Service, bundles); err != nil {
+	if p.Chain, err = newChain(objs, route, p.When, p.Service, bundles); err != nil {
 		return nil, err
 	}
 	if len(route.Modules) > 0 {
@@ -107,10 +107,11 @@ func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles s
 	if p.Chain != nil {
 		steps = p.Chain.Steps
 	}
-	if p.Route, err = router.NewRoute(route, steps); err != nil {
+	if p.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault); err != nil {
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
 	}
-	p.Owner, p.NeedsParams, p.BasePath = p, p.Bundle != nil || p.Chain.ScriptSteps() != nil, p.Service.HasBasePath()
+	p.Owner, p.NeedsParams = p, p.Bundle != nil || p.Chain.ScriptSteps() != nil
+	p.LiteralPaths = p.Service != nil && p.Service.Resource.LiteralPaths
 	return p, nil
 }
 

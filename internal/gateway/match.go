@@ -24,7 +24,7 @@ type Match struct {
 }
 
 // MatchIn finds the route of a request in the namespace ns of t, or in that of its host if ns is empty. The error is a
-// *StatusError: 404 without a namespace, 403 if the host is not allowed, 421 for a TLS request whose certificate existed
+// *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is not allowed, 421 for a TLS request whose certificate existed
 // only for a domain that is gone, or that of the router. With an error, the match still has its namespace, if any.
 func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 	return g.MatchWith(t, ns, r, g.options.Load())
@@ -32,6 +32,9 @@ func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 
 // MatchWith is MatchIn with another evaluator for the conditions of routes.
 func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions router.Evaluator) (m Match, err error) {
+	if _, ok := resource.NormalHost(r.Host); !ok {
+		return m, httpmsg.Errorf(http.StatusBadRequest, "malformed host %q", r.Host)
+	}
 	if r.TLS != nil && g.hosts != nil && g.hosts.Misdirected(resource.CanonicalHost(r.Host)) {
 		return m, httpmsg.Errorf(http.StatusMisdirectedRequest, "no domain needs certificates for %s any more", r.Host)
 	}
@@ -57,12 +60,15 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 }
 
 // Holds implements [router.Evaluator].
-func (o *Options) Holds(route *router.Route, r *http.Request, as router.Reading) (bool, error) {
+func (o *Options) Holds(route *router.Route, r *http.Request, as router.Reading) (bool, int, error) {
 	if o.Policies == nil {
-		return false, errors.New("this gateway cannot evaluate conditions")
+		return false, 0, errors.New("this gateway cannot evaluate conditions")
 	}
 	return o.Policies.Holds(RouteOf(route).When, r, as)
 }
+
+// HasSteps reports whether the request must pass steps, of its route or of another reading, before it is served.
+func (m Match) HasSteps() bool { return m.Route.Chain != nil || m.Routing.Ambiguity != nil }
 
 // Names are the resources behind the match.
 func (m Match) Names() telemetry.Names { return m.Route.Names }
@@ -80,14 +86,6 @@ func (m Match) Module() string {
 		names[i] = fmt.Sprintf("%s@%d", module.Name, module.Version)
 	}
 	return strings.Join(names, ", ")
-}
-
-// Captures returns the condition of the route if it has regular expressions, whose groups the steps can read, or nil.
-func (m Match) Captures() *Chain {
-	if m.Route == nil || m.Route.When == nil || !strings.Contains(m.Route.When.When, "_regexp") {
-		return nil
-	}
-	return m.Route.When
 }
 
 // JSONErrors reports whether the request's namespace has errors: json. If so, cors has the CORS steps of the namespace,

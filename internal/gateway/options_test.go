@@ -33,7 +33,7 @@ func TestStoredOptionsAreChecked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = m.Chain().Scripts[0].Serve(rec, r, m.HookInfo("", new(Trace)), func(http.ResponseWriter, *http.Request) error { return nil })
+		err = m.Chain().Scripts[0].Serve(rec, r, m.HookInfo("", new(Trace)), nil, func(http.ResponseWriter, *http.Request) error { return nil })
 		got := rec.Body.String()
 		if err != nil {
 			got = err.Error()[:3]

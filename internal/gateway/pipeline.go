@@ -34,6 +34,9 @@ func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, m Match, client 
 		return m.Routing.Rejection
 	}
 	trace.Names = p.Names
+	if err := m.Denied(trace); err != nil {
+		return err
+	}
 	req := m.UpstreamRequest()
 	req.OwnPath = p.Chain != nil && r.URL.EscapedPath() != m.Routing.Path // a step has changed it
 	req.Attempts, req.Steps, req.Traced = &trace.Attempts, &trace.State, telemetry.Traced(r.Context())
@@ -76,6 +79,14 @@ func (g *Gateway) forwardWithHooks(w http.ResponseWriter, r *http.Request, p *Ro
 		x.Host = r.Host
 	}
 	return hooks.AfterProxy(g.forward(w, r, p, x, fw))
+}
+
+// Denied returns the 403 error of denyByDefault, unless a guard has accepted the request or the route needs none.
+func (m Match) Denied(trace *Trace) error {
+	if trace.Admitted || !m.Route.NeedsGuard() {
+		return nil
+	}
+	return httpmsg.Errorf(http.StatusForbidden, "denyByDefault: no guard has accepted the request, and route %s is not public", m.Route.Resource.Name)
 }
 
 // UpstreamRequest describes what the route sends to its service, unless steps or hooks change it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
@@ -35,6 +36,8 @@ type Chain struct {
 	When string
 	// Steps are empty only with When.
 	Steps []resource.Step
+	// Captures is the condition of the route if it has regular expressions, whose groups the steps can read.
+	Captures *Chain
 	// Inherited is the number of leading steps that come from the namespace.
 	Inherited int
 	// IDs are names of the steps, which stay when their options change.
@@ -48,7 +51,7 @@ type Chain struct {
 }
 
 // newChain is the chain of a route, or nil if nothing uses policies. The service may be nil.
-func newChain(objs *objects, route *resource.Route, s *upstream.Service, bundles script.Bundles) (*Chain, error) {
+func newChain(objs *objects, route *resource.Route, when *Chain, s *upstream.Service, bundles script.Bundles) (*Chain, error) {
 	users := []resource.PolicyHolder{objs.namespace, route}
 	if s != nil {
 		users = append(users, s.Resource)
@@ -71,7 +74,11 @@ func newChain(objs *objects, route *resource.Route, s *upstream.Service, bundles
 	if err != nil {
 		return nil, fmt.Errorf("route %s: use: %w", route.Name, err)
 	}
-	chain := &Chain{Key: sha256.Sum256(append(data, byte(inherited))), Steps: steps, Inherited: inherited, IDs: ids, Users: of, Scripts: make([]*script.Step, len(steps))}
+	var captures *Chain
+	if strings.Contains(route.When, "_regexp") {
+		captures, data = when, append(data, route.When...)
+	}
+	chain := &Chain{Key: sha256.Sum256(append(data, byte(inherited))), Captures: captures, Steps: steps, Inherited: inherited, IDs: ids, Users: of, Scripts: make([]*script.Step, len(steps))}
 	for i, step := range steps {
 		if step.Module != "" {
 			chain.scripted = true
@@ -152,7 +159,7 @@ func bundleOf(holder resource.Key, route *resource.Route, entry string) []string
 // Conditions evaluates the conditions of routes. Each is kept as a [Chain] without steps.
 type Conditions interface {
 	// Holds evaluates a condition, as a [router.Evaluator] does.
-	Holds(condition *Chain, r *http.Request, as router.Reading) (bool, error)
+	Holds(condition *Chain, r *http.Request, as router.Reading) (holds bool, repeats int, _ error)
 	// TryCondition compiles a condition. Its error is a *resource.FieldError, and each warning follows the word "when".
 	TryCondition(when string) (warnings []string, err error)
 	// LiveInput names something that a condition reads and only a real request has, or returns "".

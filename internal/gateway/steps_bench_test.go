@@ -51,7 +51,7 @@ func BenchmarkScriptSteps(b *testing.B) {
 // through runs the modules of a match from one on.
 func through(m Match, w http.ResponseWriter, r *http.Request, trace *Trace, i int) error {
 	if scripts := m.Chain().ScriptSteps(); i < len(scripts) {
-		return scripts[i].Serve(w, r, m.HookInfo("", trace), func(w http.ResponseWriter, r *http.Request) error { return through(m, w, r, trace, i+1) })
+		return scripts[i].Serve(w, r, m.HookInfo("", trace), nil, func(w http.ResponseWriter, r *http.Request) error { return through(m, w, r, trace, i+1) })
 	}
 	return nil
 }

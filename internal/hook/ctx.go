@@ -20,6 +20,11 @@ func (v *ctxView) Get(key string) goja.Value {
 		f.Check()
 	}
 	switch key {
+	case "request", "params", "options", "upstream", "query", "service", "route", "namespace", "pathParam", "pathParams", "queryParam", "set", "waitUntil":
+	default:
+		f.readsClient()
+	}
+	switch key {
 	case "request":
 		return f.c.requestFunction()
 	case "id":
@@ -42,6 +47,12 @@ func (v *ctxView) Get(key string) goja.Value {
 	}
 	return f.ctxBag.get(f, &f.s.bags().ctx, key)
 }
+
+// readsClient records that a hook reads something which need not follow from the method and the URL.
+func (f *frame) readsClient() { f.s.readClient = f.s.readClient || f.hook != RequestHandler }
+
+// ReadClient reports whether a hook other than requestHandler may have read more of the request than its method and URL.
+func (s *Scope) ReadClient() bool { return s.readClient }
 
 // Set implements goja.DynamicObject. Unknown properties are kept for later hooks.
 func (v *ctxView) Set(key string, val goja.Value) bool {

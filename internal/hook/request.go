@@ -37,12 +37,15 @@ func (v *requestView) Get(key string) goja.Value {
 		return f.c.str(httpmsg.Method(r))
 	case "path":
 		return f.c.str(r.URL.Path)
-	case "headers":
-		return f.requestHeaders.Open(f.vm, f, r.Header)
 	case "query":
 		return f.query()
 	case "host":
 		return f.c.str(r.Host)
+	}
+	f.readsClient()
+	switch key {
+	case "headers":
+		return f.requestHeaders.Open(f.vm, f, r.Header)
 	case "remoteAddress":
 		return f.c.str(f.s.info.RemoteAddr)
 	case "proto":

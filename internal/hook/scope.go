@@ -27,6 +27,7 @@ type Scope struct {
 	open             bool // the script that has sent the last piece may have wanted to send more
 	unsent           bool // the running hook has written something that is not flushed
 	pathSet, hostSet bool
+	readClient       bool // see ReadClient
 
 	// failed is the error of the last hook that failed, and failedOn the VM that
 	// its thrown value lives on.

@@ -189,6 +189,48 @@ func CanonicalHost(header string) string {
 	return canonicalHost(host)
 }
 
+// NormalHost returns a Host header with its host in canonical form, and its port as it is. It is not ok unless the
+// host is empty, an IPv6 address in brackets, or labels of letters, digits, hyphens and underscores, and the port is a
+// number. Upstreams disagree about all others.
+func NormalHost(header string) (normal string, ok bool) {
+	host, port := header, ""
+	if colon := strings.LastIndexByte(header, ':'); colon > strings.LastIndexByte(header, ']') {
+		host, port = header[:colon], header[colon:]
+	}
+	if len(host) > MaxHost+1 || len(port) > 1 && strings.Trim(port[1:], "0123456789") != "" {
+		return "", false
+	}
+	var canonical string
+	if inner, bracketed := strings.CutPrefix(host, "["); bracketed {
+		inner, closed := strings.CutSuffix(inner, "]")
+		addr, err := netip.ParseAddr(inner)
+		if !closed || err != nil || !addr.Is6() {
+			return "", false
+		}
+		text := addr.WithZone("").AppendTo(make([]byte, 0, 64))
+		if string(text) == inner {
+			return header, true
+		}
+		canonical = "[" + string(text) + "]"
+	} else {
+		canonical = strings.ToLower(strings.TrimSuffix(host, "."))
+		last := byte('.')
+		for _, c := range []byte(canonical) {
+			if c == '.' && last == '.' || !(c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_') {
+				return "", false
+			}
+			last = c
+		}
+		if last == '.' && header != "" {
+			return "", false
+		}
+	}
+	if canonical == host {
+		return header, true
+	}
+	return canonical + port, true
+}
+
 // canonicalHost is [CanonicalHost] for what has no port.
 func canonicalHost(host string) string {
 	if strings.IndexByte(host, ':') >= 0 {

@@ -3,6 +3,7 @@ package resource
 import (
 	"bytes"
 	"reflect"
+	"regexp"
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -12,6 +13,12 @@ import (
 // levelRoutes introduced modules in the steps of namespaces and services, parameters in the conditions of steps,
 // and the schedules of [schedule.Extended].
 const levelRoutes = 12
+
+// levelDeny introduced guard in steps, and [RepeatCount] in conditions.
+const levelDeny = 14
+
+// RepeatCount matches a count in a regular expression, such as {2} or {1,3}.
+var RepeatCount = regexp.MustCompile(`\{\d+(,\d*)?\}`)
 
 // LevelOf returns the feature level that every node needs before an encoded resource of this kind can be
 // stored: the highest of the kind, of the fields that are set, and of the policies in `use`. An older node
@@ -37,11 +44,17 @@ func (k *Kind) LevelOf(data []byte) int {
 	if m, ok := obj.(*Module); ok && schedule.Extended(m.Schedule) {
 		level = max(level, levelRoutes)
 	}
+	if r, ok := obj.(*Route); ok && RepeatCount.MatchString(r.When) {
+		level = max(level, levelDeny)
+	}
 	if holder, ok := obj.(interface{ Steps() []Step }); ok {
 		for _, step := range holder.Steps() {
 			level = max(level, policyinfo.TraitsOf(step.Policy, step.Options).Level)
 			if step.Module != "" && k.Name != "route" || PathParams(step.When) != nil {
 				level = max(level, levelRoutes)
+			}
+			if step.hasGuardField || RepeatCount.MatchString(step.When) {
+				level = max(level, levelDeny)
 			}
 		}
 	}

@@ -22,12 +22,13 @@ const ErrorsJSON = "json"
 // Namespace separates the resources of one tenant or product from those of others.
 // Its fields are described by their help tags.
 type Namespace struct {
-	Name        string          `json:"name" dgate:"required" help:"Name of the namespace."`
-	Tags        []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
-	StrictPaths bool            `json:"strictPaths,omitempty" dgate:"level=8" help:"Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore."`
-	Errors      string          `json:"errors,omitempty" dgate:"level=12,choices=json" label:"Error format" help:"json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds."`
-	Use         json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
-	Meta        `json:"-"`
+	Name          string          `json:"name" dgate:"required" help:"Name of the namespace."`
+	Tags          []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
+	DenyByDefault bool            `json:"denyByDefault,omitempty" dgate:"level=14" help:"Respond with 403 unless a guard has accepted the request or its route is public."`
+	StrictPaths   bool            `json:"strictPaths,omitempty" dgate:"level=8" help:"Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore."`
+	Errors        string          `json:"errors,omitempty" dgate:"level=12,choices=json" label:"Error format" help:"json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds."`
+	Use           json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Meta          `json:"-"`
 }
 
 // Key implements [Object].

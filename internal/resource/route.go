@@ -36,6 +36,7 @@ type Route struct {
 	Paths        []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*."`
 	Methods      []string        `json:"methods" dgate:"default=*" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
 	When         string          `json:"when,omitempty" dgate:"level=12" label:"Condition" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
+	Public       bool            `json:"public,omitempty" dgate:"level=14" help:"The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none."`
 	PreserveHost bool            `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's."`
 	StripPath    bool            `json:"stripPath" help:"Remove the matched part of the path before proxying."`
 	Rewrite      string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`

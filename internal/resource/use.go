@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // Limits of the lists `use`.
@@ -27,6 +29,15 @@ type Step struct {
 	Options json.RawMessage
 	// When is an expression that a request must fit, or empty.
 	When string
+	// Guard declares that a module, a caddy step or a plugin admits only the clients that may use the route.
+	Guard bool
+
+	hasGuardField bool // also guard: false, which an older release cannot read
+}
+
+// Traits classifies the step. It decodes the options, so keep the result.
+func (s Step) Traits() policyinfo.Traits {
+	return policyinfo.TraitsOf(s.Policy, s.Options).Declared(s.Guard)
 }
 
 // PolicyHolder is a resource with a list `use`.
@@ -161,6 +172,13 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		}
 		delete(members, "when")
 	}
+	if guard, ok := members["guard"]; ok && len(members) > 1 { // alone, it is the name of a policy
+		if json.Unmarshal(guard, &step.Guard) != nil {
+			return step, one(at+".guard", "must be true or false")
+		}
+		step.hasGuardField = true
+		delete(members, "guard")
+	}
 	if module, ok := members["module"]; ok {
 		errs = step.readModule(at, module, members)
 		return step, errs
@@ -192,7 +210,7 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 	}
 	for _, name := range sorted(members) {
 		if name != "module" && name != "options" {
-			errs = append(errs, one(at+selector(name), "cannot be combined with module; only options and when can")...)
+			errs = append(errs, one(at+selector(name), "cannot be combined with module; only options, when and guard can")...)
 		}
 	}
 	options, wrong := stepOptions(at+".options", members["options"])

@@ -9,7 +9,7 @@ import (
 
 // FeatureLevel is the newest level of commands that this version of the program understands. A
 // command says which level it needs; one above ours stops this node from applying.
-const FeatureLevel = 13
+const FeatureLevel = 14
 
 // level is the [FeatureLevel] that a change needs. A new type of change has the next one, so that it is
 // not proposed before all members understand it.
@@ -50,6 +50,8 @@ const (
 	LevelRoutes = 12
 	// LevelTokens is that of the policy llm, count in rate limits, and resource in jwt.
 	LevelTokens = 13
+	// LevelDeny is that of denyByDefault, public, literalPaths, guard in steps, and repeat counts in conditions.
+	LevelDeny = 14
 )
 
 // levelOfData is the level that a resource needs, as it is stored.

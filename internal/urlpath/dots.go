@@ -1,6 +1,9 @@
 package urlpath
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 // HasDots tells whether an escaped path has a segment that is "." or "..".
 func HasDots(path string) bool { return hasSegment(path, 1) }
@@ -64,4 +67,28 @@ func Clean(path string) string {
 		}
 	}
 	return "/" + strings.Join(out, "/")
+}
+
+// HasHiddenDots reports whether an escaped path has a dot segment in any of its [Readings]: also one that ends in
+// ;parameters, or is delimited by an encoded slash or backslash. It allocates nothing.
+func HasHiddenDots(escaped string) bool {
+	start := 0 // of the segment, or -1 in its parameters
+	for i := 0; i < len(escaped); i++ {
+		at, c := i, escaped[i]
+		if c == '%' && i+2 < len(escaped) {
+			if decoded, err := strconv.ParseUint(escaped[i+1:i+3], 16, 8); err == nil {
+				c, i = byte(decoded), i+2
+			}
+		}
+		if c != '/' && c != '\\' && c != ';' {
+			continue
+		}
+		if start >= 0 && dots(escaped[start:at]) > 0 {
+			return true
+		}
+		if start = i + 1; c == ';' {
+			start = -1
+		}
+	}
+	return start >= 0 && dots(escaped[start:]) > 0
 }

@@ -37,15 +37,17 @@ var (
 )
 
 // Readings returns an escaped path, followed by every path that servers may take it for. A server, or a chain of
-// them, may do any of these in any order: decode %2F, treat a backslash as a slash, merge slashes, and resolve dot
-// segments, including "..;". With dropParams, it may also ignore ;parameters elsewhere. The list is incomplete if
-// there are too many.
+// them, may do any of these in any order: decode %2F, treat a backslash as a slash, and merge slashes. With dropParams,
+// it may also ignore ;parameters. The list is incomplete if there are too many, or if the path has hidden dots.
 func Readings(escaped string, dropParams bool) (readings []string, complete bool) {
-	steps := []func(string) string{slashes.Replace, backslashes.Replace, semicolons.Replace, mergeSlashes, Clean, dropDotParams}
+	steps := []func(string) string{slashes.Replace, backslashes.Replace, semicolons.Replace, mergeSlashes}
 	if dropParams {
 		steps = append(steps, dropAllParams, cutAtParams)
 	}
 	readings = []string{escaped}
+	if HasHiddenDots(escaped) {
+		return readings, false
+	}
 	if strings.HasPrefix(escaped, "//") { // a URL parser takes the first segment for a host
 		_, path, _ := strings.Cut(strings.TrimLeft(escaped, "/"), "/")
 		if path != "" {
@@ -86,27 +88,8 @@ func dropAllParams(path string) string {
 	return b.String()
 }
 
-// dropDotParams is dropAllParams for a path in which that leaves a dot segment.
-func dropDotParams(path string) string {
-	if dropped := dropAllParams(path); HasDots(dropped) {
-		return dropped
-	}
-	return path
-}
-
 // cutAtParams treats a semicolon like the question mark before a query.
 func cutAtParams(path string) string {
 	path, _, _ = strings.Cut(path, ";")
 	return path
-}
-
-// LeavesRoot reports whether the dot segments of an escaped path lead above its first slash.
-func LeavesRoot(escaped string) bool {
-	depth := 0
-	for segment := range strings.SplitSeq(escaped[1:], "/") {
-		if depth += 1 - dots(segment); depth < 0 {
-			return true
-		}
-	}
-	return false
 }

@@ -29,9 +29,9 @@ func init() {
 	for _, name := range []string{"login", "address", "compress", "rewrite"} {
 		policyinfo.Register(policyinfo.Entry{Policy: policyinfo.Policy{Name: name}, Traits: func(options json.RawMessage) policyinfo.Traits {
 			if name == "compress" || name == "rewrite" || bytes.Contains(options, []byte("optional")) {
-				return policyinfo.Traits{Guard: policyinfo.NoGuard, KeepsRequest: name != "rewrite", RewritesPath: name == "rewrite"}
+				return policyinfo.Traits{Guard: policyinfo.NoGuard, NeverRejects: name != "login", KeepsRequest: name != "rewrite", RewritesPath: name == "rewrite"}
 			}
-			return policyinfo.Traits{Guard: policyinfo.KnownGuard, KeepsRequest: true, Access: policyinfo.Access{Allow: []string{"allow"}}}
+			return policyinfo.Traits{Guard: policyinfo.KnownGuard, Admits: true, KeepsRequest: true, Access: policyinfo.Access{Allow: []string{"allow"}}}
 		}})
 	}
 }

@@ -1,26 +1,44 @@
 package chain
 
 import (
+	"bytes"
 	"regexp"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // cacheSafe reports whether a cache may stand before a step, which it then skips on a hit. That requires the step to
 // treat all requests for a URL alike. Limits and mirrors are the exception: after a cache, they are meant for misses.
-func cacheSafe(handler policy.Handler, t *policy.Traits, when string) bool {
-	if h, ok := handler.(interface{ VariesByRequest() bool }); !t.CacheSafe || ok && h.VariesByRequest() {
-		return false
-	}
+func cacheSafe(t *policy.Traits, when string) bool {
 	switch {
+	case !t.CacheSafe:
+		return false
 	case when == "" || t.Phase == policy.PhaseLimit || t.Phase == policy.PhaseDelivery:
 		return true
-	case t.Phase == policy.PhaseAny: // it can do anything
-		return false
 	}
-	return readsOnlyURL(when)
+	return t.Phase != policy.PhaseAny && readsOnlyURL(when) // a step without a phase can do anything
+}
+
+// capturesFollowURL reports whether the placeholders {re.*} of a chain are known to follow from the URL: they are set,
+// and only by conditions that read nothing else.
+func capturesFollowURL(chain *gateway.Chain) (known bool) {
+	steps := chain.Steps
+	if chain.Captures != nil {
+		steps = append([]resource.Step{{When: chain.Captures.When}}, steps...)
+	}
+	for _, step := range steps {
+		sets := strings.Contains(step.When, "_regexp")
+		if sets && !readsOnlyURL(step.When) || bytes.Contains(step.Options, []byte("_regexp")) {
+			return false
+		}
+		known = known || sets
+	}
+	return known
 }
 
 var (
@@ -35,5 +53,5 @@ func readsOnlyURL(when string) bool {
 			return false
 		}
 	}
-	return !request.VariesByRequest(options.PlaceholderName.ReplaceAllStringFunc(when, options.ExpandShorthands))
+	return !request.VariesByRequest(options.PlaceholderName.ReplaceAllStringFunc(options.Capture.ReplaceAllString(when, ""), options.ExpandShorthands))
 }

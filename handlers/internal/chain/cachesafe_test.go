@@ -13,8 +13,8 @@ func TestCacheSafeSteps(t *testing.T) {
 	check := func(spec policy.Spec, options any, when string, want bool) {
 		t.Helper()
 		data, _ := json.Marshal(options)
-		handler, traits, err := spec.Decode(new(policy.Env), data)
-		if got := cacheSafe(handler, &traits, when); err != nil || got != want {
+		_, traits, err := spec.Decode(new(policy.Env), data)
+		if got := cacheSafe(&traits, when); err != nil || got != want {
 			t.Errorf("%s when %q: got %v, %v", data, when, got, err)
 		}
 	}

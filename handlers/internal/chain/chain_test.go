@@ -26,6 +26,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -226,7 +227,7 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 		for range 2 {
 			w := httptest.NewRecorder()
 			r := caddyhttp.PrepareRequest(httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil), caddy.NewReplacer(), w, nil)
-			if err := s.Serve(chain, gateway.Match{}, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
+			if err := s.Serve(gateway.Match{Route: &gateway.Route{Route: new(router.Route), Chain: chain}}, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
 				upstream++
 				_, err := w.Write([]byte("hello"))
 				return err

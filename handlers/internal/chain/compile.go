@@ -8,17 +8,19 @@ import (
 	"sync/atomic"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // compiled is a chain that is ready to run, unless it has an error. Routes with equal steps share it.
 type compiled struct {
-	steps   []step
-	guarded bool // whether a cache in front of the chain must be bypassed
-	err     error
+	steps    []step
+	personal bool // whether its responses may depend on more than the method and the URL
+	err      error
 
 	errorWriters []step // those with a [policy.ErrorWriter]
 
@@ -42,6 +44,7 @@ type step struct {
 	when    *condition.Condition // nil for all requests
 	handler policy.Handler       // nil for a module, whose script belongs to the route
 	traits  *policy.Traits
+	class   policyinfo.Traits
 }
 
 func newCompiled() *compiled {
@@ -54,7 +57,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
 	if chain.When != "" {
 		c.when, c.err = s.loadCondition(c, "when", chain.When)
-		c.guarded = !readsOnlyURL(chain.When)
+		c.personal = !readsOnlyURL(chain.When)
 		return c
 	}
 	steps := make([]step, len(chain.Steps))
@@ -65,14 +68,17 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 			return c
 		}
 		steps[i].index = i
-		c.readsCaptures = c.readsCaptures || capture.MatchString(source.When) || capture.Match(source.Options)
+		if options.Capture.MatchString(source.When) || options.Capture.Match(source.Options) {
+			c.readsCaptures = true
+			c.personal = c.personal || steps[i].traits.Phase != policy.PhaseLimit && !capturesFollowURL(chain)
+		}
 	}
 	c.steps = arrange(chain, steps)
 	for i, st := range slices.Backward(c.steps) {
-		if cacher, ok := st.handler.(policy.Cacher); ok && c.guarded {
+		if cacher, ok := st.handler.(policy.Cacher); ok && c.personal {
 			c.steps[i].handler = cacher.Bypassed()
 		}
-		c.guarded = c.guarded || !cacheSafe(st.handler, st.traits, chain.Steps[st.index].When)
+		c.personal = c.personal || !cacheSafe(st.traits, chain.Steps[st.index].When)
 	}
 	c.collectHeaders()
 	for _, st := range c.steps {

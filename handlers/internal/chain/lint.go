@@ -27,7 +27,7 @@ var orderRules = []struct {
 }{
 	{func(first, later *linted) bool {
 		_, caches := first.handler.(policy.Cacher)
-		return caches && !cacheSafe(later.handler, &later.Traits, later.When)
+		return caches && !cacheSafe(&later.Traits, later.When)
 	}, "%s stores nothing, because %s comes after it and may treat clients differently: move it after that step"},
 	{func(first, later *linted) bool {
 		return first.NeedsIdentity && later.Phase == policy.PhaseAuthentication
@@ -50,7 +50,7 @@ func Lint(sources []resource.Step, names []string, where policy.LintContext) (wa
 		}
 		for _, earlier := range steps {
 			st.repeated = st.repeated || st.Exclusive && earlier.Policy == st.Policy
-			st.identified = st.identified || earlier.Phase == policy.PhaseAuthentication || earlier.Guard == policy.UnknownGuard
+			st.identified = st.identified || earlier.Phase == policy.PhaseAuthentication || earlier.Traits.Guard == policy.UnknownGuard
 		}
 		steps = append(steps, st)
 		for _, warning := range st.lint(where) {

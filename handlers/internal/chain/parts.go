@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // partKey identifies a handler by its policy and options, or a condition by its source alone.
@@ -22,6 +23,7 @@ type partKey struct{ policy, source string }
 type part struct {
 	handler policy.Handler
 	traits  policy.Traits
+	class   policyinfo.Traits
 	when    *condition.Condition
 	err     error // its field is relative to the step
 }
@@ -38,7 +40,10 @@ func (p *part) Destruct() error {
 func (s *Set) Try(field string, source resource.Step) error {
 	c := newCompiled()
 	defer s.release(c)
-	_, err := s.newStep(c, field, source)
+	st, err := s.newStep(c, field, source)
+	if err == nil && source.Guard && !st.class.Admits {
+		return resource.Invalid(field+".guard", "", "cannot be true: with these options, %s admits anonymous clients", source.Policy)
+	}
 	return err
 }
 
@@ -51,7 +56,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		}
 	}
 	if source.Module != "" {
-		st.traits = new(policy.Traits)
+		st.traits, st.class = new(policy.Traits), source.Traits()
 		return st, nil
 	}
 	spec, ok := policy.Lookup(source.Policy)
@@ -59,7 +64,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		return st, resource.Invalid(field, source.Policy, "names an unknown policy%s", resource.Hint(source.Policy, "there are", policy.Names()))
 	}
 	p := s.load(c, partKey{source.Policy, string(source.Options)}, func() *part { return s.newHandler(spec, source.Options) })
-	st.handler, st.traits = p.handler, &p.traits
+	st.handler, st.traits, st.class = p.handler, &p.traits, p.class.Declared(source.Guard)
 	if invalid, ok := errors.AsType[*resource.FieldError](p.err); ok {
 		located := *invalid
 		located.Field = field + "." + located.Field
@@ -117,7 +122,7 @@ func (s *Set) newHandler(spec policy.Spec, data json.RawMessage) *part {
 	} else if err != nil {
 		err = resource.Invalid(spec.Name, "", "is invalid: %s", err)
 	}
-	return &part{handler: handler, traits: traits, err: err}
+	return &part{handler: handler, traits: traits, class: policyinfo.TraitsOf(spec.Name, data), err: err}
 }
 
 // standIn replaces a policy that must not run in a rehearsal.

@@ -18,9 +18,6 @@ import (
 // setByChain matches the placeholders that get their values after a route has matched.
 var setByChain = regexp.MustCompile(`\{http\.(auth|dgate)\.[\w.-]+\}`)
 
-// capture matches the placeholders for the groups of regular expressions.
-var capture = regexp.MustCompile(`\{(re|http\.regexp)\.`)
-
 // TryCondition checks the condition of a route.
 func (s *Set) TryCondition(when string) (warnings []string, _ error) {
 	c := newCompiled()
@@ -40,35 +37,31 @@ func (s *Set) TryCondition(when string) (warnings []string, _ error) {
 }
 
 // Holds evaluates the condition of a route. It sets no placeholder, because the route may be a candidate's.
-func (s *Set) Holds(when *gateway.Chain, r *http.Request, as router.Reading) (bool, error) {
+func (s *Set) Holds(when *gateway.Chain, r *http.Request, as router.Reading) (holds bool, repeats int, err error) {
 	c := s.acquire(when)
 	defer s.release(c)
 	if c.err != nil {
-		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
+		return false, 0, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
-	if c.guarded { // a cache in front of the gateway cannot tell which route another request gets
-		request.StateOf(r).Guards++
+	if c.personal { // a cache in front of the gateway cannot tell which route another request gets
+		request.StateOf(r).MarkPersonal()
 	}
 	u := r.URL
 	if as.Path != "" {
 		u = &url.URL{Path: as.Path, RawQuery: u.RawQuery}
 	}
-	if as.Method != "" {
-		r = r.WithContext(r.Context())
-		r.Method = as.Method
-	}
-	holds, err := c.when.MatchURL(r, u, func(name string) string {
+	holds, err = c.when.MatchAs(r, condition.Reading{Method: as.Method, URL: u, Nth: as.Nth, Param: func(name string) string {
 		for _, p := range as.Params {
 			if p.Name == name {
 				return p.Value
 			}
 		}
 		return ""
-	})
+	}})
 	if errors.Is(err, condition.ErrUnset) {
 		err = &httpmsg.StatusError{Status: http.StatusBadRequest, Err: err}
 	}
-	return holds, err
+	return holds, c.when.Repeats(r), err
 }
 
 // LiveInput is [condition.Condition.LiveInput] for the condition of a route.

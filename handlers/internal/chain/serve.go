@@ -1,23 +1,16 @@
 package chain
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
 	"math"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
@@ -29,35 +22,48 @@ type run struct {
 	links []link
 	short [3]link     // holds the links of up to two steps, which saves an allocation
 	sent  http.Header // the client's values of the ambiguous headers
+
+	unverified bool // the request is an ambiguous preflight
 }
 
-// link is the rest of a chain from one step on.
+// link is the rest of a chain after one step.
 type link struct {
 	*run
-	from int
+	from   int32
+	admits bool // the step is a guard, so a request that gets here has been accepted
 }
 
-// Serve sends a request through a chain, and to last if all steps admit it.
-func (s *Set) Serve(chain *gateway.Chain, m gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
+// Serve sends a request through the steps of its match, and to last if all of them admit it.
+func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
+	chain := m.Chain()
+	if chain == nil {
+		return s.Verify(m, w, r, last)
+	}
 	c := s.acquire(chain)
 	defer s.release(c)
 	if c.err != nil {
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
 	state := request.StateOf(r)
-	if c.guarded {
-		state.Guards++
+	if c.personal {
+		state.MarkPersonal()
 	}
 	run := &run{compiled: c, chain: request.Chain{Source: chain, Match: m, Params: &c.params, Errors: c}, last: last}
 	s.begin(c, &run.chain, state, r)
-	run.links = slices.Grow(run.short[:0], len(c.steps)+1)
-	for i := range len(c.steps) + 1 {
-		run.links = append(run.links, link{run, i})
+	run.links = append(slices.Grow(run.short[:0], len(c.steps)+1), link{run: run})
+	for i := range c.steps {
+		run.links = append(run.links, link{run, int32(c.steps[i].next), c.steps[i].class.Admits})
 	}
 	if c.ambiguous != nil {
 		run.sent = r.Header.Clone()
 	}
-	err := run.links[0].ServeHTTP(w, r)
+	var err error
+	// A browser sends its preflight without credentials, and the step responds to it.
+	if run.unverified = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r); m.Routing.Ambiguity == nil || run.unverified {
+		err = run.links[0].ServeHTTP(w, r)
+	} else {
+		err = s.Verify(m, w, r, &run.links[0])
+	}
 	if err != nil && state.Policy != "" && state.Reason == "" {
 		state.Reason = request.Reason(err)
 	}
@@ -88,7 +94,7 @@ func (c *compiled) Formatted(r *http.Request) bool { return c.errorWriter(r) != 
 // that the client has sent.
 func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *http.Request) {
 	state.Chain, state.Index = chain, 0
-	if when := chain.Match.Captures(); when != nil && c.readsCaptures {
+	if when := chain.Source.Captures; when != nil && c.readsCaptures {
 		s.setCaptures(when, r)
 	}
 	for _, name := range c.identity {
@@ -99,39 +105,49 @@ func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *
 // ServeHTTP implements [caddyhttp.Handler].
 func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // not kept in the run: a cache continues with a copy of the request
-	state.Policy = ""
-	for _, st := range l.steps[l.from:] {
-		if applies, err := st.applies(r); err != nil {
+	state.Policy, state.Admitted = "", state.Admitted || l.admits
+	unadmitted := !state.Admitted && l.chain.Match.Route.NeedsGuard()
+	for i := int(l.from); i < len(l.steps); i++ {
+		st, next := &l.steps[i], &l.links[i+1]
+		applies, ambiguity, err := st.selects(&l.chain, r)
+		switch {
+		case err != nil:
 			return err
-		} else if !applies {
-			if err := st.checkSkipped(&l.chain, r); err != nil {
-				return err
-			}
+		case !applies, unadmitted && st.class.Delivers:
 			continue
-		}
-		next := &l.links[st.next]
-		if st.handler == nil {
-			return l.chain.Source.Scripts[st.index].Serve(w, r, l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace), func(w http.ResponseWriter, r *http.Request) error {
+		case unadmitted && st.class.Opaque:
+			return l.chain.Match.Denied(&state.Trace)
+		case st.handler == nil:
+			var denied error
+			if unadmitted && !st.class.Admits {
+				denied = l.chain.Match.Denied(&state.Trace)
+			}
+			return l.chain.Source.Scripts[st.index].Serve(w, r, l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace), denied, func(w http.ResponseWriter, r *http.Request) error {
 				return request.WithStatus(next.ServeHTTP(w, r))
 			})
 		}
 		state.Enter(&l.chain, st.index)
-		err := st.handler.ServeHTTP(w, r, next)
-		if err != nil && state.Limited && state.Chain == &l.chain && int(state.Index) == st.index {
+		err = st.handler.ServeHTTP(w, r, next)
+		if err == nil || state.Policy == "" || state.Chain != &l.chain || int(state.Index) != st.index {
+			return err
+		}
+		// This step has rejected the request.
+		if state.Limited {
 			next.extendRetryAfter(w.Header(), r)
 			state.Enter(&l.chain, st.index)
 		}
-		return err
+		return asAmbiguity(err, ambiguity)
 	}
 	for _, name := range l.ambiguous {
 		if slices.Equal(r.Header[name], l.sent[name]) {
 			delete(r.Header, name)
 		}
 	}
-	if l.readsCaptures {
-		if when := l.chain.Match.Captures(); when != nil && strings.Contains(when.When, "header_regexp") {
-			state.Guards++ // the response may depend on a header that is in no cache key
+	if ambiguity := l.chain.Match.Routing.Ambiguity; ambiguity != nil {
+		if l.unverified { // the step has passed the preflight on
+			return ambiguity.Err
 		}
+		state.MarkPersonal() // a cache among the steps does not know the user whom Verify has seen
 	}
 	return l.last.ServeHTTP(w, r)
 }
@@ -155,60 +171,6 @@ func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 		}
 	}
 	header.Set("Retry-After", strconv.FormatInt(seconds, 10))
-}
-
-// applies evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice is
-// made; where neither is known to be stricter, the request is rejected.
-func (st step) applies(r *http.Request) (bool, error) {
-	if st.when == nil {
-		return true, nil
-	}
-	matches, err := st.when.Match(r)
-	switch {
-	case err == nil:
-		return matches, nil
-	case !errors.Is(err, condition.ErrUnset):
-		return false, fmt.Errorf("use: when: %w", err)
-	case st.traits.Guard == policy.KnownGuard || rejects(st.traits.Phase):
-		return true, nil
-	case st.traits.Guard == policy.NoGuard && st.traits.Phase != policy.PhaseAny:
-		return false, nil
-	}
-	return false, caddyhttp.Error(http.StatusBadRequest, fmt.Errorf("use: when: %w", err))
-}
-
-// checkSkipped rejects a request that avoids the condition of a guard only through the spelling of its path.
-func (st step) checkSkipped(chain *request.Chain, r *http.Request) error {
-	return chain.Match.Routing.CheckSkipped(st.index, r.URL, func(u *url.URL) bool {
-		matches, err := st.when.MatchURL(r, u, func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) })
-		return matches || err != nil
-	})
-}
-
-// Explain sets the state of each step for a request, without running any. steps are in the order of the chain.
-func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) error {
-	c := s.acquire(m.Chain())
-	defer s.release(c)
-	chain := &request.Chain{Source: m.Chain(), Match: m, Params: &c.params}
-	s.begin(c, chain, request.StateOf(r), r)
-	next, rejection := 0, c.err
-	for i, st := range c.steps {
-		out := &steps[st.index]
-		switch applies, err := st.applies(r); {
-		case i < next:
-			out.State, out.Why = explain.Skipped, "another step of this policy takes precedence"
-		case st.when != nil && st.when.LiveInput() != "":
-			out.State, out.Why = explain.Depends, "on "+st.when.LiveInput()
-		case err != nil:
-			out.State, out.Why = explain.Depends, "it fails: "+request.Reason(err)
-		case !applies:
-			rejection = cmp.Or(rejection, st.checkSkipped(chain, r))
-			out.State, out.Why = explain.Skipped, "its condition does not hold"
-		default:
-			out.State, next = explain.Runs, st.next
-		}
-	}
-	return rejection
 }
 
 // ServeCORS runs the first step that applies of a chain of CORS steps, then last. It leaves the request's state as it is,

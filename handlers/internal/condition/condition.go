@@ -30,6 +30,7 @@ type Condition struct {
 	program      cel.Program
 	placeholders []string
 	queryNames   []string // the parameters among them
+	reads        fields   // by placeholders and matchers
 	liveInput    string
 }
 
@@ -81,7 +82,12 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 	return c, err
 }
 
-var errBrace = errors.New("a string must contain neither a brace nor a placeholder")
+var errBrace = errors.New("a string must contain neither a placeholder nor a brace, except in a repeat count such as {2}")
+
+// hasBrace reports whether a string has a brace outside of repeat counts.
+func hasBrace(text string) bool {
+	return strings.Contains(resource.RepeatCount.ReplaceAllString(text, ""), "{")
+}
 
 func forbiddenPlaceholder(name string) error {
 	return fmt.Errorf("the placeholder %s cannot be used here; request placeholders such as {method} and {header.X-Tenant} can", name)
@@ -100,7 +106,7 @@ func syntaxError(env *cel.Env, source string) error {
 
 // inspect rejects a node that could read more than the request, and records what it reads.
 func (c *Condition) inspect(e ast.Expr) error {
-	if text, ok := e.AsLiteral().(types.String); ok && (strings.Contains(string(text), "{") || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
+	if text, ok := e.AsLiteral().(types.String); ok && (hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
 		return errBrace
 	}
 	if e.Kind() != ast.CallKind {
@@ -114,6 +120,7 @@ func (c *Condition) inspect(e ast.Expr) error {
 			return forbiddenPlaceholder("{" + key + "}")
 		}
 		c.placeholders = append(c.placeholders, key)
+		c.reads.addPlaceholder(key)
 		if name, ok := strings.CutPrefix(key, queryPrefix); ok {
 			c.queryNames = append(c.queryNames, name)
 		}
@@ -122,8 +129,11 @@ func (c *Condition) inspect(e ast.Expr) error {
 		}
 	case matchers[name].build != nil:
 		c.liveInput = cmp.Or(c.liveInput, matchers[name].liveInput)
+		c.reads.addMatcher(name, args[len(args)-1].AsList().Elements())
 	case !slices.Contains(operators, name):
 		return fmt.Errorf("%s cannot be used here", strings.Trim(name, "_@"))
+	case name == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
+		args[1].SetKindCase(ast.NewExprFactory().NewCall(args[1].ID(), listFunc, args[1].AsCall().Args()...))
 	case slices.ContainsFunc(args, hasNull): // an unset placeholder equals both '' and null
 		for _, arg := range args {
 			if arg.AsCall().FunctionName() == placeholderFunc {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"reflect"
+	"strings"
 	"sync"
 
 	"cel.dev/cel-go/cel"
@@ -14,12 +15,15 @@ import (
 	"cel.dev/cel-go/interpreter"
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 )
 
 const (
 	requestVar      = caddyhttp.CELRequestVarName
 	placeholderFunc = caddyhttp.CELPlaceholderFuncName // returns '' for an unset placeholder
 	nullableFunc    = "ph_or_null"
+	listFunc        = "ph_list" // for the right side of in
 )
 
 var requestType = sync.OnceValue(func() *cel.Type { return cel.OpaqueType("http.Request") })
@@ -57,6 +61,9 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			}
 		}))
 	}
+	all = append(all, function(listFunc, cel.StringType, cel.ListType(cel.StringType), func(in input, key ref.Val) ref.Val {
+		return types.NewStringList(types.DefaultTypeAdapter, in.list(string(key.(types.String))))
+	}))
 	for name := range matchers {
 		// path('/a', '/b') becomes path(req, ['/a', '/b']).
 		all = append(all, cel.Macros(cel.GlobalVarArgMacro(name, func(f cel.MacroExprFactory, _ ast.Expr, args []ast.Expr) (ast.Expr, *cel.Error) {
@@ -95,6 +102,24 @@ func (in input) placeholder(key string) any {
 	}
 	value, _ := in.r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get(key)
 	return value
+}
+
+// list returns a placeholder as a list: the items of a claim, the tags of a consumer, or else its one value, if any.
+func (in input) list(key string) []string {
+	text := caddy.ToString(in.placeholder(key))
+	if text == "" {
+		return nil
+	}
+	name, ofUser := strings.CutPrefix(key, "http.auth.user.")
+	if claims, ok := request.StateOf(in.r).User.(interface{ List(name string) []string }); ok && ofUser {
+		if items := claims.List(name); strings.Join(items, " ") == text { // unless a key's consumer takes precedence
+			return items
+		}
+	}
+	if ofUser && name == "tags" {
+		return strings.Fields(text)
+	}
+	return []string{text}
 }
 
 func (in input) match(m matcher) ref.Val {

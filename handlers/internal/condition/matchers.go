@@ -65,7 +65,8 @@ func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 	if !valid {
 		return nil, fmt.Errorf("%s takes arguments such as %[1]s(%s)", name, spec.example)
 	}
-	if strings.Contains(fmt.Sprint(a.list, a.fields), "{") { // from the client: the matcher would expand {env.SECRET}
+	// An argument may come from the client, and the matcher would expand {env.SECRET}. It expands nothing in a pattern.
+	if text := fmt.Sprint(a.list, a.fields); hasBrace(text) || strings.Contains(text, "{") && !strings.HasSuffix(name, "_regexp") {
 		return nil, errBrace
 	}
 	m := spec.build(a)

@@ -75,3 +75,6 @@ func VariableHint(text string) string {
 	}
 	return fmt.Sprintf("{env.%s} is expanded only in resource files, with dgate-cli --env %[1]s or the Caddyfile's env option", cmp.Or(found[1:]...))
 }
+
+// Capture matches the placeholder for a group of a regular expression.
+var Capture = regexp.MustCompile(`\{(re|http\.regexp)\.[^{}]*\}`)

@@ -146,3 +146,11 @@ func StatusOf(err error) int {
 
 // Reason returns the message of an error without the ID and trace that Caddy adds.
 func Reason(err error) string { return nextError{err}.Error() }
+
+// NoteRejection makes the cause of the gateway's own 400 or 403 the reason in the access log. err may be nil.
+func (s *State) NoteRejection(err error) {
+	se, ok := errors.AsType[*httpmsg.StatusError](err)
+	if ok && s.Reason == "" && (se.Status == http.StatusBadRequest || se.Status == http.StatusForbidden) {
+		s.Reason = Reason(err)
+	}
+}

@@ -84,7 +84,7 @@ func (g GlobalHeaders) add(header http.Header, r *http.Request) {
 			continue
 		}
 		if h.varies {
-			StateOf(r).Guards++ // a cache in front of the gateway must not replay it
+			StateOf(r).MarkPersonal() // a cache in front of the gateway must not replay it
 		}
 		repl, _ := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 		for _, value := range h.values {

@@ -3,19 +3,47 @@ package request
 import (
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
 // Normalize prepares a request for routing, policies and hooks.
 func Normalize(r *http.Request) {
+	NormalizeHost(r)
 	RestoreEscapes(r)
 	setUpgrade(r)
 	DropConnectionFields(r.Header)
+}
+
+// NormalizeHost gives a request the canonical form of its host, unless that is malformed, which routing rejects.
+func NormalizeHost(r *http.Request) {
+	host, ok := resource.NormalHost(r.Host)
+	if !ok || host == r.Host {
+		return
+	}
+	r.Host = host
+	repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	if !ok {
+		return
+	}
+	// An earlier handler may have copied the request, in which case the replacer still reads the original.
+	own := caddy.NewEmptyReplacer()
+	caddyhttp.PrepareRequest(&http.Request{URL: r.URL, Host: host}, own, nil, nil)
+	keys := []string{"http.request.host", "http.request.hostport"}
+	for i := range strings.Count(host, ".") + 2 {
+		keys = append(keys, "http.request.host.labels."+strconv.Itoa(i))
+	}
+	for _, key := range keys {
+		value, _ := own.Get(key)
+		repl.Set(key, value)
+	}
 }
 
 // setUpgrade adds the Upgrade header of HTTP/1.1 to a WebSocket request over HTTP/2 or HTTP/3, for conditions and

@@ -1,19 +1,17 @@
 package request
 
-import "regexp"
-
-var (
-	requestPlaceholder = regexp.MustCompile(`\{(http\.(request|response|auth|vars)|time)\.[^{}]*\}`)
-	urlPlaceholder     = regexp.MustCompile(`^\{http\.request\.(orig_)?(uri|host|hostport|port|scheme|method)[.}]`)
+import (
+	"regexp"
+	"slices"
 )
 
-// VariesByRequest reports whether text has a placeholder whose value can differ between two requests with the same
-// method and URL. Shorthands must be expanded.
+var (
+	placeholder    = regexp.MustCompile(`\{[a-zA-Z][^{}\s"']*\}`)
+	urlPlaceholder = regexp.MustCompile(`^\{http\.(request\.(orig_)?(uri|host|hostport|port|scheme|method)|dgate\.(namespace|route|service))[.}]`)
+)
+
+// VariesByRequest reports whether text has a placeholder that is not known to follow from the method and the URL.
+// Shorthands must be expanded.
 func VariesByRequest(text string) bool {
-	for _, name := range requestPlaceholder.FindAllString(text, -1) {
-		if !urlPlaceholder.MatchString(name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(placeholder.FindAllString(text, -1), func(name string) bool { return !urlPlaceholder.MatchString(name) })
 }

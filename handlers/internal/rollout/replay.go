@@ -170,10 +170,10 @@ func (rp *replayer) serve(m gateway.Match, w http.ResponseWriter, r *http.Reques
 			err = fmt.Errorf("the response was aborted: %v", x)
 		}
 	}()
-	if m.Chain() == nil {
+	if !m.HasSteps() {
 		return next.ServeHTTP(w, r)
 	}
-	return rp.policies.Serve(m.Chain(), m, w, r, next)
+	return rp.policies.Serve(m, w, r, next)
 }
 
 var errStopped = errors.New("the rehearsal stops here")

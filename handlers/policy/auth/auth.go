@@ -155,7 +155,7 @@ func (a *Auth) Lint(c policy.LintContext) (warnings []string) {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).Guards++
+	request.StateOf(r).MarkPersonal()
 	for _, p := range a.resources {
 		if p.requested(r) {
 			return p.serve(w, r)

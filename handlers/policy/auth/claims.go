@@ -121,3 +121,20 @@ func claimString(value any) (text string, ok bool) {
 	}
 	return text, !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
+
+// List returns the items of a list claim, or of a claim with scopes, for the operator in of conditions.
+func (c claimSet) List(name string) (items []string) {
+	claim := lookupClaim(c, name)
+	if text, ok := claim.(string); ok && (name == "scope" || name == "scp") {
+		return strings.Split(text, " ")
+	}
+	list, ok := claim.([]any)
+	if !ok {
+		list = []any{claim}
+	}
+	for _, item := range list {
+		text, _ := claimString(item)
+		items = append(items, text)
+	}
+	return items
+}

@@ -136,7 +136,7 @@ func (j *JWT) Cleanup() error { return j.shared.release() }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).Guards++
+	request.StateOf(r).MarkPersonal()
 	if j.metadata.requested(r) {
 		return j.metadata.serve(w, r)
 	}

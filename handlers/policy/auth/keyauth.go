@@ -149,7 +149,7 @@ const authorization = "Authorization"
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).Guards++
+	request.StateOf(r).MarkPersonal()
 	key, consumer, err := k.check(r)
 	if err == nil {
 		return k.admit(w, r, next, key, consumer)

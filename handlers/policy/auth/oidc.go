@@ -235,7 +235,7 @@ func (o *OIDC) Cleanup() error { return o.shared.release() }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).Guards++
+	request.StateOf(r).MarkPersonal()
 	c, err := o.client(r)
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)

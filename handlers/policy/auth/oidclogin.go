@@ -6,6 +6,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/oauth2"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 )
 
@@ -134,7 +136,7 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 			redirect(w, r, origin(r)+cmp.Or(s.Page, "/"))
 			return nil
 		}
-		return caddyhttp.Error(http.StatusBadRequest, errors.New("this login did not begin in this browser, or too long ago; open the page again"))
+		return unknownLogin(w, r)
 	}
 	if problem := query.Get("error"); problem != "" {
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("the provider rejected the login: %q %q", problem, query.Get("error_description")))
@@ -236,4 +238,25 @@ func firstForwarded(r *http.Request, header string) string {
 // constantTimeEqual compares two strings in constant time.
 func constantTimeEqual(a, b string) bool {
 	return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1
+}
+
+// unknownLoginPage offers a link instead of redirecting, which would loop in a browser that blocks cookies.
+const unknownLoginPage = `<!doctype html><meta charset="utf-8"><title>Login expired</title>
+<p>This login has expired, or began in another browser. <a href="/">Open the site</a> to log in again.
+<p>If you came from a bookmark, bookmark the site instead of its login page.
+`
+
+// unknownLogin responds to a callback without a pending login, unless the site has error pages of its own.
+func unknownLogin(w http.ResponseWriter, r *http.Request) error {
+	err := errors.New("this login did not begin in this browser, or too long ago; open the page again")
+	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	if !strings.Contains(r.Header.Get("Accept"), "text/html") || server != nil && server.Errors != nil {
+		return caddyhttp.Error(http.StatusBadRequest, err)
+	}
+	request.StateOf(r).Reason = err.Error()
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(http.StatusBadRequest)
+	_, err = io.WriteString(w, unknownLoginPage)
+	return err
 }

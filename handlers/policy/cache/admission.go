@@ -25,7 +25,7 @@ func (q *fetch) staleIfError(status int, now time.Time) bool {
 
 // guarded reports whether the request has passed a guard or a canary behind the cache.
 func (q *fetch) guarded() bool {
-	return q.state.Guards != q.guards || q.state.InCanary && q.key.canary == "" || userOf(q.r, q.state).id != q.user.id
+	return q.state.Personal() != q.personal || q.state.InCanary && q.key.canary == "" || userOf(q.r, q.state).id != q.user.id
 }
 
 // newEntry returns an entry for the response, or nil if it cannot be stored.

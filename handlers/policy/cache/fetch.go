@@ -32,7 +32,7 @@ type fetch struct {
 	sent        http.Header   // what it has sent
 	asked       time.Time
 	invalidated *atomic.Bool       // whether the URL was invalidated since
-	guards      int                // of the trace, when it was sent
+	personal    uint32             // of the state, before the request was passed on
 	cancel      context.CancelFunc // ends what happens upstream
 	needed      atomic.Bool        // whether that goes on when the client has left
 
@@ -59,7 +59,7 @@ const (
 func (q *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	q.ResponseWriter, q.r, q.sent, q.header = w, r, r.Header.Clone(), newDraft(w.Header())
 	q.state.SetField(logField, cacheMiss)
-	q.guards = q.state.Guards
+	q.personal = q.state.Personal()
 	if q.asked, q.invalidated = clock.Now(), new(atomic.Bool); q.flight != nil {
 		q.invalidated = &q.flight.invalidated
 	}

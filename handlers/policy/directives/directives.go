@@ -87,7 +87,8 @@ func (l *Handler) AdjustTraits(t *policy.Traits) {
 	}
 	t.Rehearsal = policy.Run
 	t.KeepsRequest = !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(rewriters, name) })
-	t.CacheSafe = !slices.Contains(used, "basic_auth")
+	t.CacheSafe = !slices.Contains(used, "basic_auth") && !variesByRequest(l.text)
+	t.Rejects = slices.Contains(used, "request_body")
 	if !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(responders, name) }) {
 		t.Guard = policy.NoGuard
 	}
@@ -101,7 +102,11 @@ func adapt(text string) (*caddyhttp.Subroute, error) {
 		if place := places.FindString(err.Error()); place != "" {
 			line, _ = strconv.Atoi(strings.TrimPrefix(place, "Caddyfile:"))
 		}
-		return nil, atLine(text, line-2, errors.New(around.ReplaceAllString(err.Error(), "")))
+		problem := around.ReplaceAllString(err.Error(), "")
+		if found := redirWithoutTarget.FindStringSubmatch(text); found != nil && strings.Contains(err.Error(), "'redir'") {
+			problem += fmt.Sprintf("; %s is read as a matcher: write redir * %[1]s", found[1])
+		}
+		return nil, atLine(text, line-2, errors.New(problem))
 	}
 	for _, warning := range warnings {
 		if warning.Directive != "" {
@@ -140,6 +145,8 @@ func adapt(text string) (*caddyhttp.Subroute, error) {
 var (
 	// places matches locations in the adapter's errors: the innermost block comes first.
 	places = regexp.MustCompile(`Caddyfile:\d+`)
+	// redirWithoutTarget matches a redir whose only argument Caddy takes for a matcher.
+	redirWithoutTarget = regexp.MustCompile(`(?m)^\s*redir\s+(/\S*)[ \t]*$`)
 	// around matches the context that the adapter adds to an error.
 	around = regexp.MustCompile(`,? at Caddyfile:\d+|Caddyfile:\d+: |parsing caddyfile tokens for '\w+': `)
 )
@@ -164,8 +171,14 @@ func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	}))
 }
 
+// redirToStatus matches a redir whose target Caddy takes for a matcher, and whose status it takes for the target.
+var redirToStatus = regexp.MustCompile(`(?m)^\s*redir\s+"?(/\S*?)"?[ \t]+(\d{3}|permanent|temporary|html)[ \t]*(#.*)?$`)
+
 // Lint implements [policy.Linter].
 func (l *Handler) Lint(where policy.LintContext) (warnings []string) {
+	for _, found := range redirToStatus.FindAllStringSubmatch(l.text, -1) {
+		warnings = append(warnings, fmt.Sprintf("reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", found[1], found[2]))
+	}
 	for _, name := range options.UnknownPlaceholders(l.text) {
 		if params := resource.PathParams(name); params != nil {
 			if where.Routed == nil { // a route has its own warning

@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // IP filters requests by client IP address, as Caddy determines it with trusted_proxies and trusted_proxies_strict.
@@ -60,9 +61,17 @@ func (p *IP) Provision(ctx caddy.Context) error {
 	return errors.Join(errs[:]...)
 }
 
+// AdjustTraits implements [policy.TraitsAdjuster]. Only a list of allowed addresses keeps strangers out.
+func (p *IP) AdjustTraits(t *policy.Traits) {
+	allow, _ := options.Prefixes(p.Allow) // Provision reports the error
+	if len(p.Allow) == 0 || slices.ContainsFunc(allow, func(prefix netip.Prefix) bool { return prefix.Bits() == 0 }) {
+		t.Guard = policyinfo.PartialGuard
+	}
+}
+
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (p *IP) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).Guards++
+	request.StateOf(r).MarkPersonal()
 	client := request.ClientIP(r)
 	client, _, _ = strings.Cut(client, "%")
 	addr, err := netip.ParseAddr(client)

@@ -142,11 +142,11 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 		violations = append(violations, v.query.checkEncoded(r.URL.RawQuery, "query")...)
 	}
 	if v.headers != nil {
-		request.StateOf(r).Guards++
+		request.StateOf(r).MarkPersonal()
 		violations = append(violations, v.headers.checkFields(v.headers.headersOf(r))...)
 	}
 	if v.cookies != nil {
-		request.StateOf(r).Guards++
+		request.StateOf(r).MarkPersonal()
 		violations = append(violations, v.cookies.checkFields(cookiesOf(r))...)
 	}
 	if v.body != nil || len(v.content) > 0 {

@@ -134,9 +134,9 @@ func hooksOf(ctx context.Context, c *script.Bundle, a *explain.Answer) []string 
 type offline struct{ options *gateway.Options }
 
 // Holds implements [router.Evaluator].
-func (o offline) Holds(route *router.Route, r *http.Request, as router.Reading) (bool, error) {
+func (o offline) Holds(route *router.Route, r *http.Request, as router.Reading) (bool, int, error) {
 	if o.liveInput(route) != "" {
-		return false, nil
+		return false, 0, nil
 	}
 	return o.options.Holds(route, r, as)
 }

@@ -124,7 +124,7 @@ func (c *checker) stepWarnings() {
 
 // draftRoute prepares a route that is not stored for analysis.
 func draftRoute(route *resource.Route, steps []resource.Step) *router.Route {
-	r, _ := router.NewRoute(route, steps) // validation reports the error
+	r, _ := router.NewRoute(route, steps, false) // validation reports the error
 	return r
 }
 

@@ -8,70 +8,135 @@ import (
 	"unsafe"
 
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// checkAmbiguity returns a 400 error if an upstream may take the request for one of another route, which has a
-// guard that the matched route lacks. path is the normal form of the path that c has matched.
-func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) error {
-	if upper := strings.ToUpper(method); upper != method { // some frameworks accept "get"
-		method, c = upper, s.lookup(upper, path)
-	}
-	if err := s.checkReading(m, c, method, path); err != nil || !m.ambiguous() {
-		return err
-	}
-	if !s.hasOtherGuards(m.Route) {
+// Ambiguity says that an upstream may take a request for one of other routes, with steps that its own route lacks.
+type Ambiguity struct {
+	// Routes are those routes. The missing steps are all portable. If it is empty, the request cannot proceed.
+	Routes []*Route
+	// Err is the response to a request that does not pass them.
+	Err *httpmsg.StatusError
+}
+
+// Bounds on the lookups for one request.
+const (
+	maxSpellings = 16 // of one reading of a path
+	// MaxRepeats is how often a parameter, header or cookie that a condition reads may be repeated.
+	MaxRepeats = 16
+)
+
+func ambiguousPath(format string, args ...any) *httpmsg.StatusError {
+	return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: "+format+"; if the upstream takes paths literally, set literalPaths on its service", args...)
+}
+
+// checkAmbiguity looks up each reading of a request: of its path, its method and its repeated values. It returns a 400
+// error, or sets m.Ambiguity, if one has a step that can reject it and that the matched route lacks. It follows the
+// lookup of c, for the normal path.
+func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpmsg.StatusError {
+	var readings []string
+	if !m.Route.LiteralPaths && m.ambiguous() {
+		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
+			return ambiguousPath("an upstream may find a dot segment in %q", m.Path)
+		}
+		if m.Route.denyByDefault && m.Route.Resource.Public || s.hasOtherGuards(m.Route) {
+			var err *httpmsg.StatusError
+			if readings, err = m.readings(); err != nil {
+				return err
+			}
+		}
+	} else if len(s.guards) == 0 {
 		return nil
 	}
-	readings, err := m.readings()
-	if err != nil {
-		return err
-	}
-	for _, reading := range readings {
-		reading = urlpath.Normalize(reading)
-		s.reading = keepDots(reading)
-		if err := s.checkReading(m, s.lookup(method, reading), method, reading); err != nil {
-			return err
+	methods := [...]string{method, strings.ToUpper(method)} // some frameworks accept "get"
+	for i, method := range slices.Compact(methods[:]) {
+		for s.nth = 0; s.nth <= s.repeats; s.nth++ {
+			if s.repeats > MaxRepeats && s.hasOtherGuards(m.Route) {
+				return httpmsg.Errorf(http.StatusBadRequest, "ambiguous request: a value that a route's condition reads is repeated more than %d times", MaxRepeats)
+			} else if s.nth > MaxRepeats {
+				break
+			}
+			if s.reading = ""; i > 0 || s.nth > 0 {
+				c = s.lookup(method, path)
+			}
+			if err := s.checkReading(m, c, method, path); err != nil {
+				return err
+			}
+			for _, reading := range readings {
+				s.reading = urlpath.Normalize(reading)
+				owner := s.lookup(method, s.reading)
+				if owner == nil && m.Route.denyByDefault && m.Route.Resource.Public && s.nth == 0 && i == 0 {
+					return ambiguousPath("an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading)
+				}
+				if err := s.checkReading(m, owner, method, s.reading); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil
 }
 
-// keepDots hides the dot segments of a path from Caddy's matchers, which resolve them. An upstream may take them literally.
-func keepDots(path string) string { return strings.ReplaceAll(path, "/..", "/%2E%2E") }
+// unrouted stands for the handler to which a request without a route falls through. It has no steps.
+var unrouted = &Route{Resource: new(resource.Route)} //nolint:gochecknoglobals // it never changes
 
-// checkReading checks one reading of the request's path. owner is the entry that would serve it, or nil.
-func (s *search) checkReading(m *Match, owner *Entry, method, path string) error {
-	if err := m.checkOwner(owner, method, path); err != nil || !s.strict {
+// checkUnrouted is checkAmbiguity for a request that has failed to match. It returns nil if that may fall through.
+func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped string) *Ambiguity {
+	if len(s.guards) == 0 || rejection.Status != http.StatusNotFound || s.err != nil {
+		return nil
+	}
+	m := Match{Route: unrouted, Path: urlpath.Clean(escaped), strict: s.strict}
+	path := urlpath.Normalize(m.Path)
+	err := s.checkAmbiguity(&m, s.lookup(method, path), method, path)
+	if err, s.err = cmp.Or(err, s.err), nil; err != nil {
+		return &Ambiguity{Err: err}
+	}
+	return m.Ambiguity
+}
+
+// checkReading checks one reading of the request. owner is the entry that would serve it, or nil.
+func (s *search) checkReading(m *Match, owner *Entry, method, path string) *httpmsg.StatusError {
+	if err := s.require(m, owner, method, path); err != nil || !s.strict || m.Route.LiteralPaths {
 		return err
 	}
-	if c := s.looseMatch(m.Route, owner, method, path); c != nil {
-		return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path (strictPaths): an upstream may match %q with %s, for which route %s requires %s",
-			m.Path, c.Route.Resource.Paths[c.Index], c.Route.Resource.Name, missingGuard(m.Route, c.Route))
-	}
-	if len(s.pathConditions) == 0 {
-		return nil
+	if err := s.checkLooseMatches(m, owner, method, path); err != nil || len(s.pathConditions) == 0 {
+		return err
 	}
 	return s.checkSpellings(m, method, path)
 }
 
-// checkOwner returns a 400 error if the entry, which may be nil, has a guard that the matched route lacks.
-func (m *Match) checkOwner(owner *Entry, method, path string) error {
-	if owner != nil {
-		if g := missingGuard(m.Route, owner.Route); g != nil {
-			return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: an upstream may read %q as %s %q, for which route %s requires %s",
-				m.Path, method, path, owner.Route.Resource.Name, g)
+// require makes a request meet the steps of an entry, which may be nil, that its route lacks. It adds the entry's route
+// to m.Ambiguity if they are all portable, and otherwise returns a 400 error. reading is a path or a pattern.
+func (s *search) require(m *Match, owner *Entry, method, reading string) *httpmsg.StatusError {
+	if owner == nil || owner.Route == m.Route || m.Route == unrouted && owner.Route.LiteralPaths && reading != urlpath.Normal(s.request.URL) {
+		return nil
+	}
+	for _, g := range owner.Route.checks {
+		if m.Route.Enforces(g) || g.portable && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route) {
+			continue
 		}
+		const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
+		err := ambiguousPath(problem, m.Path, method, reading, owner.Route.Resource.Name, g)
+		if s.nth > 0 {
+			err = httpmsg.Errorf(http.StatusBadRequest, "ambiguous request: with one of its repeated values, route %s requires %s", owner.Route.Resource.Name, g)
+		} else if method != httpmsg.Method(s.request) && reading == urlpath.Normalize(m.Path) {
+			err = httpmsg.Errorf(http.StatusBadRequest, "ambiguous method: "+problem, m.Path, method, reading, owner.Route.Resource.Name, g)
+		}
+		if !g.portable {
+			return err
+		}
+		if m.Ambiguity == nil {
+			m.Ambiguity = &Ambiguity{Err: err}
+		}
+		m.Ambiguity.Routes = append(m.Ambiguity.Routes, owner.Route)
 	}
 	return nil
 }
 
-// maxSpellings bounds the lookups for one reading of a path.
-const maxSpellings = 16
-
 // checkSpellings repeats a lookup with the letter case and the trailing slash that the conditions of its routes name.
-// Only the conditions see these spellings; looseMatch covers the patterns.
-func (s *search) checkSpellings(m *Match, method, path string) error {
+// Only the conditions see these spellings; checkLooseMatches covers the patterns.
+func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusError {
 	defer func(reading string) { s.reading = reading }(s.reading)
 	spellings := []string{cmp.Or(s.reading, s.request.URL.Path)}
 	for _, c := range s.pathConditions {
@@ -82,22 +147,22 @@ func (s *search) checkSpellings(m *Match, method, path string) error {
 		}
 	}
 	if len(spellings) > maxSpellings && s.hasOtherGuards(m.Route) {
-		return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: upstreams may read %q in too many ways", m.Path)
+		return ambiguousPath("upstreams may read %q in too many ways", m.Path)
 	}
 	for _, s.reading = range spellings[1:] {
-		if err := m.checkOwner(s.lookup(method, path), method, s.reading); err != nil {
+		if err := s.require(m, s.lookup(method, path), method, s.reading); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// looseMatch returns an entry with a guard that p lacks, which would compete with owner for the path if letter
-// case and a trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*.
-// It follows a lookup of the same path, whose folded form it takes from s.
-func (s *search) looseMatch(p *Route, owner *Entry, method, path string) (found *Entry) {
+// checkLooseMatches requires the steps of the entries that would compete with owner for the path if letter case and a
+// trailing slash were ignored. Wider patterns do not compete: /health stays public beside a guarded /*. It follows a
+// lookup of the same path, whose folded form it takes from s.
+func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) (err *httpmsg.StatusError) {
 	visit := func(c *Entry) {
-		if found != nil || missingGuard(p, c.Route) == nil || owner != nil && compareReach(c, owner) > 0 {
+		if err != nil || !lacksGuard(m.Route, c.Route) || owner != nil && compareReach(c, owner) > 0 {
 			return
 		}
 		if route := c.Route.Resource; !route.Answers(method) && (method != http.MethodHead || !route.Answers(http.MethodGet)) {
@@ -105,7 +170,7 @@ func (s *search) looseMatch(p *Route, owner *Entry, method, path string) (found 
 		}
 		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded)) // nothing reads the values of this match
 		if s.matches(c.folded(), folded) && !s.matches(c.matcher, path) && s.mayHold(c, method, path) {
-			found = c
+			err = s.require(m, c, method, c.Route.Resource.Paths[c.Index])
 		}
 	}
 	for tree := range s.trees(s.host) {
@@ -119,7 +184,7 @@ func (s *search) looseMatch(p *Route, owner *Entry, method, path string) (found 
 	for tree := range s.trees(s.host) {
 		tree.Visit(s.folded, visit)
 	}
-	return found
+	return err
 }
 
 // mayHold reports whether the condition of an entry can hold for some spelling of a path that its pattern does not match.
@@ -132,17 +197,9 @@ func (s *search) mayHold(c *Entry, method, path string) bool {
 	return holds || err != nil || method == http.MethodHead && s.mayHold(c, http.MethodGet, path)
 }
 
-// missingGuard returns the first guard of other that p lacks, or nil.
-func missingGuard(p, other *Route) *Guard {
-	if p == other {
-		return nil
-	}
-	for i, g := range other.Protections {
-		if !p.Enforces(g) {
-			return &other.Protections[i]
-		}
-	}
-	return nil
+// lacksGuard reports whether other can reject a request with a step that p lacks.
+func lacksGuard(p, other *Route) bool {
+	return p != other && slices.ContainsFunc(other.checks, func(g Guard) bool { return !p.Enforces(g) })
 }
 
 // hasOtherGuards reports whether any route has a guard that p lacks.
@@ -159,25 +216,22 @@ func (rt *Router) hasOtherGuards(p *Route) bool {
 // the segment /b.
 func (m *Match) ambiguous() bool {
 	return urlpath.Ambiguous(m.Path) ||
-		m.stripped > 0 && m.stripped < len(m.Path) && m.Path[m.stripped-1] != '/' && m.Path[m.stripped] != '/'
+		m.stripped > 0 && int(m.stripped) < len(m.Path) && m.Path[m.stripped-1] != '/' && m.Path[m.stripped] != '/'
 }
 
 // readings returns the escaped request paths that an upstream may not tell from this one. The error is a 400
 // for a path whose readings cannot be listed.
-func (m *Match) readings() ([]string, error) {
+func (m *Match) readings() ([]string, *httpmsg.StatusError) {
 	readings, complete := urlpath.Readings(m.Path, m.strict)
-	forwarded := readings
 	if complete && m.stripped > 0 { // the upstream sees only the rest, and resolves it against its own root
+		var forwarded []string
 		forwarded, complete = urlpath.Readings(m.rest, m.strict)
 		for _, rest := range forwarded {
 			readings = append(readings, strings.TrimSuffix(m.Path[:m.stripped], "/")+rest)
 		}
 	}
 	if !complete {
-		return nil, httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: upstreams may read %q in too many ways", m.Path)
-	}
-	if m.Route.BasePath && slices.ContainsFunc(forwarded, urlpath.LeavesRoot) {
-		return nil, httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: %q may lead out of the path of service %s", m.Path, m.Route.Resource.Service)
+		return nil, ambiguousPath("upstreams may read %q in too many ways", m.Path)
 	}
 	return readings, nil
 }

@@ -11,14 +11,18 @@ import (
 )
 
 type Evaluator interface {
-	// Holds evaluates the condition of a route, without changing the request. An error that is no *StatusError means 500.
-	Holds(route *Route, r *http.Request, as Reading) (bool, error)
+	// Holds evaluates the condition of a route, without changing the request. repeats is the greatest
+	// number of values of a query parameter, header or cookie that it reads, or 0 if none is repeated. An error that is
+	// no *httpmsg.StatusError means 500.
+	Holds(route *Route, r *http.Request, as Reading) (holds bool, repeats int, _ error)
 }
 
 // Reading is how a condition sees a request.
 type Reading struct {
 	// Method and Path replace those of the request, unless they are empty.
 	Method, Path string
+	// Nth selects one value of each repeated field, from 1. With 0, the request is as it was sent.
+	Nth int
 	// Params are those of the route's pattern, if the condition reads any.
 	Params []urlpath.Param
 }

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// Guard is a step that can reject a client because of who it is. Within a namespace, equal guards
-// admit the same clients.
+// Guard is a step that can reject a request. Within a namespace, equal guards admit the same clients.
 type Guard struct {
 	Policy  string // empty for a module
 	Module  string // empty for a policy
@@ -17,6 +17,8 @@ type Guard struct {
 	When    string // empty if the step always runs
 	header  string // set alone: an identity header that clients cannot forge; only in Route.Protections
 	Known   bool   // false for modules and caddy steps, which may admit everyone
+
+	portable bool // see [policyinfo.Traits.Portable]
 }
 
 // String names the guard in messages.
@@ -30,24 +32,32 @@ func (g Guard) String() string {
 	return g.Policy
 }
 
-// setGuards lists the guards of a route in the order in which they run, and its protections. Optional
-// authentication rejects no guest, but a path around it would let a client forge its identity headers.
+// setGuards classifies the steps of a route. Optional authentication rejects no guest, but a path around it would let
+// a client forge its identity headers.
 func (p *Route) setGuards() {
-	var guards, headers []Guard
-	for _, step := range p.Steps {
-		traits := policyinfo.TraitsOf(step.Policy, step.Options)
+	var guards, headers, others []Guard
+	for i, step := range p.Steps {
+		traits := step.Traits()
 		p.preflights = p.preflights || traits.Preflights && step.When == ""
+		p.Guarded = p.Guarded || traits.Admits && step.When == ""
 		if traits.RewritesPath {
 			p.RewriteKey += string(step.Options) + step.When
 		}
 		for _, name := range traits.IdentityHeaders {
-			headers = append(headers, Guard{header: http.CanonicalHeaderKey(name)})
+			headers = append(headers, Guard{header: http.CanonicalHeaderKey(name), portable: true})
 		}
-		if traits.Guard != policyinfo.NoGuard {
-			guards = append(guards, Guard{
-				Policy: step.Policy, Module: step.Module, Options: string(step.Options), When: step.When,
-				Known: traits.Guard == policyinfo.KnownGuard,
-			})
+		g := guardOf(step)
+		g.Known, g.portable = traits.Guard != policyinfo.UnknownGuard, traits.Portable
+		switch {
+		case traits.NeverRejects:
+			continue
+		case traits.Guard == policyinfo.NoGuard:
+			others = append(others, g)
+		default:
+			guards = append(guards, g)
+		}
+		if readsPath.MatchString(step.When) {
+			p.setPathCondition(i, g)
 		}
 	}
 	if p.Resource.StripPath && slices.ContainsFunc(p.Resource.Paths, func(path string) bool { return path != "/*" && strings.HasSuffix(path, "*") }) {
@@ -57,13 +67,31 @@ func (p *Route) setGuards() {
 	if len(p.Resource.Modules) > 0 { // the hooks of the others do not run
 		guards = append(guards, Guard{Module: p.Resource.Modules[0]})
 	}
-	p.Protections = slices.Concat(guards, headers)
-	p.Guards = slices.Clip(p.Protections[:len(guards)])
+	if p.NeedsGuard() && !p.Guarded {
+		others = append(others, Guard{Policy: "a guard (denyByDefault)", Options: p.Resource.Name})
+	}
+	p.checks = slices.Concat(guards, headers, others)
+	p.Protections = slices.Clip(p.checks[:len(guards)+len(headers)])
+	p.Guards = slices.Clip(p.checks[:len(guards)])
 }
+
+func guardOf(step resource.Step) Guard {
+	return Guard{Policy: step.Policy, Module: step.Module, Options: string(step.Options), When: step.When}
+}
+
+// NeedsGuard reports whether the route denies each request that no guard has accepted.
+func (p *Route) NeedsGuard() bool { return p.denyByDefault && !p.Resource.Public }
+
+// RespondsToPreflight reports whether r is a CORS preflight request, to which a step of the route responds.
+func (p *Route) RespondsToPreflight(r *http.Request) bool { return p.preflights && isPreflight(r) }
+
+// Runs reports whether the route has a step, with the same condition or without one.
+func (p *Route) Runs(step resource.Step) bool { return p.Enforces(guardOf(step)) }
 
 // Enforces reports whether the route has the guard, with the same condition or without one.
 func (p *Route) Enforces(g Guard) bool {
-	always := g
-	always.When = ""
-	return slices.Contains(p.Protections, g) || slices.Contains(p.Protections, always)
+	return slices.ContainsFunc(p.checks, func(own Guard) bool {
+		return own.Policy == g.Policy && own.Module == g.Module && own.header == g.header && own.Options == g.Options &&
+			(own.When == "" || own.When == g.When)
+	})
 }

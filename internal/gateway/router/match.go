@@ -18,10 +18,13 @@ type Match struct {
 	// Rejection is set for a CORS preflight or a PURGE, which only asks about a request of the route. It is the
 	// response unless a step responds.
 	Rejection *httpmsg.StatusError
+	// Ambiguity is set if the request may proceed only after it has passed steps of other routes. It can also accompany
+	// a 404, for when the request falls through to another handler.
+	Ambiguity *Ambiguity
 
 	rest      string // what the wildcard matched, in the form of Path
-	stripped  int    // length of the prefix of Path that stripPath or rewrite replaces before a wildcard
 	rewritten string // the result of the route's rewrite, escaped
+	stripped  int32  // length of the prefix of Path that stripPath or rewrite replaces before a wildcard
 	wildcard  bool
 	strict    bool // strictPaths of the namespace
 }
@@ -60,12 +63,12 @@ func (s *search) match(method, path string) (Match, error) {
 	r, escaped := s.request, s.request.URL.EscapedPath()
 	c := s.lookup(method, path)
 	if c == nil {
-		refusal := s.noMatch(method, path)
+		rejection := s.noMatch(method, path)
 		route := s.askedAbout(path)
 		if route == nil {
-			return Match{}, refusal
+			return Match{Ambiguity: s.checkUnrouted(rejection, method, escaped)}, rejection
 		}
-		return Match{Route: route, Rejection: refusal}, nil
+		return Match{Route: route, Rejection: rejection}, nil
 	}
 	if s.preflight && c.Route.Resource.AnyMethod() {
 		// A route for all methods must not take the preflight of a request that another route will serve.
@@ -87,10 +90,8 @@ func (s *search) match(method, path string) (Match, error) {
 	if err := m.capture(s, c, path); err != nil {
 		return Match{}, err
 	}
-	if len(s.guards) > 0 {
-		if err := s.checkAmbiguity(&m, c, method, path); err != nil {
-			return Match{}, err
-		}
+	if err := s.checkAmbiguity(&m, c, method, path); err != nil {
+		return Match{}, err
 	}
 	return m, nil
 }
@@ -142,7 +143,7 @@ func (s *search) askedAbout(path string) *Route {
 
 // noMatch returns 405 if the path has routes for other methods, and otherwise 404.
 func (s *search) noMatch(method, path string) *httpmsg.StatusError {
-	defer func(err error) { s.err = err }(s.err) // the conditions of other methods cannot fail the request
+	defer func(err *httpmsg.StatusError) { s.err = err }(s.err) // the conditions of other methods cannot fail the request
 	allow := s.allowed(path)
 	if allow == nil {
 		return httpmsg.Errorf(http.StatusNotFound, "no route for %s", path)

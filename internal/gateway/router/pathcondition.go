@@ -1,7 +1,6 @@
 package router
 
 import (
-	"net/http"
 	"net/url"
 	"path"
 	"regexp"
@@ -9,20 +8,19 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// CheckSkipped is called when the condition of a step is false for a request. If the step is a guard and the
-// condition is true for another reading of the path, it returns a 400 error. Otherwise /admin/..%2Fpublic/x would
-// avoid a guard with !path('/public/*'). holds evaluates the condition for another URL.
+// CheckSkipped is called when the condition of a step is false for a request. If the step can reject it and the
+// condition is true for another reading of the path, it returns a 400 error. Otherwise //admin/x would avoid a guard
+// with {path}.startsWith('/admin/'). holds evaluates the condition for another URL.
 func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) error {
-	if m.Route == nil || m.Route.pathConditions[step] == nil {
+	if m.Route == nil || m.Route.pathConditions[step] == nil || m.Route.LiteralPaths {
 		return nil
 	}
 	c := m.Route.pathConditions[step]
 	if escaped := u.EscapedPath(); escaped != m.Path { // an earlier step has rewritten it
-		m.Path, m.stripped = "/"+strings.TrimPrefix(escaped, "/"), 0
+		m.Path, m.stripped = urlpath.Clean("/"+strings.TrimPrefix(escaped, "/")), 0
 	}
 	paths := []string{u.Path}
 	if m.ambiguous() {
@@ -31,8 +29,7 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 			return err
 		}
 		for _, reading := range readings {
-			normal := urlpath.Normalize(reading)
-			paths = append(paths, normal, keepDots(normal))
+			paths = append(paths, urlpath.Normalize(reading))
 		}
 	}
 	for _, p := range slices.Compact(paths) {
@@ -42,8 +39,7 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 		}
 		for _, variant := range slices.Compact(variants[:]) {
 			if variant != u.Path && holds(&url.URL{Path: variant, RawQuery: u.RawQuery}) {
-				return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: an upstream may read %q as %q, for which route %s requires %s",
-					m.Path, variant, m.Route.Resource.Name, c.guard)
+				return ambiguousPath("an upstream may read %q as %q, for which route %s requires %s", m.Path, variant, m.Route.Resource.Name, c.guard)
 			}
 		}
 	}
@@ -66,22 +62,11 @@ var quotedString = regexp.MustCompile(`'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`)
 
 var characterClass = regexp.MustCompile(`\[[^]]*]|\\+.`)
 
-// pathConditionsOf returns the conditions of a route's guards that may read the path, by index in the chain.
-func pathConditionsOf(p *Route) (conditions map[int]*pathCondition) {
-	for _, g := range p.Guards {
-		if !readsPath.MatchString(g.When) {
-			continue
-		}
-		if conditions == nil {
-			conditions = map[int]*pathCondition{}
-		}
-		for i, step := range p.Steps {
-			if step.When == g.When && step.Policy == g.Policy && step.Module == g.Module {
-				conditions[i] = newPathCondition(g)
-			}
-		}
+func (p *Route) setPathCondition(step int, g Guard) {
+	if p.pathConditions == nil {
+		p.pathConditions = map[int]*pathCondition{}
 	}
-	return conditions
+	p.pathConditions[step] = newPathCondition(g)
 }
 
 func newPathCondition(g Guard) *pathCondition {

@@ -15,8 +15,8 @@ type Probe struct {
 }
 
 // Holds implements [evaluator].
-func (q Probe) Holds(route *Route, _ *http.Request, _ Reading) (bool, error) {
-	return slices.Contains(q.When[:], route.Resource.When), nil
+func (q Probe) Holds(route *Route, _ *http.Request, _ Reading) (bool, int, error) {
+	return slices.Contains(q.When[:], route.Resource.When), 0, nil
 }
 
 // searchBy starts the search for a probe. The caller must release it.

@@ -2,7 +2,6 @@ package router
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
@@ -13,7 +12,7 @@ import (
 // strip records that rest, the escaped value of the wildcard, follows a slash in the upstream's path. With a pattern
 // such as /a*, rest may begin with that slash itself.
 func (m *Match) strip(rest string) {
-	m.stripped = len(m.Path) - len(rest)
+	m.stripped = int32(len(m.Path) - len(rest))
 	if !strings.HasSuffix(m.Path[:m.stripped], "/") {
 		rest = strings.TrimPrefix(rest, "/")
 	}
@@ -46,12 +45,7 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string)
 	}
 	b.WriteString(template.Literals[len(template.Params)])
 	m.rewritten = b.String()
-	leaves := urlpath.HasDots(m.rewritten)
-	if !leaves && urlpath.Ambiguous(m.rewritten) {
-		readings, complete := urlpath.Readings(m.rewritten, true)
-		leaves = !complete || slices.ContainsFunc(readings, urlpath.GoesUp)
-	}
-	if leaves {
+	if urlpath.HasDots(m.rewritten) || !m.Route.LiteralPaths && urlpath.HasHiddenDots(m.rewritten) {
 		return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: %q becomes %q, in which an upstream may find dot segments", m.Path, m.rewritten)
 	}
 	return nil

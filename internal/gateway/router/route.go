@@ -13,13 +13,17 @@ type Route struct {
 	Owner any
 	// NeedsParams makes a match capture the path parameters.
 	NeedsParams bool
-	// BasePath says that a URL of the service has a path, which a request must not leave.
-	BasePath bool
+	// LiteralPaths is the field of the service.
+	LiteralPaths bool
+	// Guarded reports that a step without a condition admits requests, as denyByDefault requires.
+	Guarded bool
 
-	Guards      []Guard // in the order in which they run
-	Protections []Guard // what an ambiguous path must not avoid: Guards, then identity headers
+	Guards      []Guard // the steps that judge the client, in the order in which they run
+	Protections []Guard // Guards, then identity headers
 	RewriteKey  string  // equal for routes that rewrite the path in the same way; empty if this one does not
 
+	checks         []Guard // what another reading must not avoid: Protections, then all else that can reject
+	denyByDefault  bool
 	condition      *condition             // nil: none
 	template       *resource.Rewrite      // nil without rewrite
 	preflights     bool                   // whether a step responds to all CORS preflight requests
@@ -27,8 +31,8 @@ type Route struct {
 }
 
 // NewRoute prepares a route for matching. With an error, the result can still be analyzed, but not served.
-func NewRoute(route *resource.Route, steps []resource.Step) (*Route, error) {
-	p := &Route{Resource: route, Steps: steps, Patterns: make([]resource.Pattern, len(route.Paths)), condition: newCondition(route.When)}
+func NewRoute(route *resource.Route, steps []resource.Step, denyByDefault bool) (*Route, error) {
+	p := &Route{Resource: route, Steps: steps, denyByDefault: denyByDefault, Patterns: make([]resource.Pattern, len(route.Paths)), condition: newCondition(route.When)}
 	for i, path := range route.Paths {
 		p.Patterns[i] = resource.ParsePattern(path)
 	}
@@ -36,7 +40,6 @@ func NewRoute(route *resource.Route, steps []resource.Step) (*Route, error) {
 		p.hosts = append(p.hosts, HostKey(host.Text))
 	}
 	p.setGuards()
-	p.pathConditions = pathConditionsOf(p)
 	if route.Rewrite == "" {
 		return p, nil
 	}

@@ -34,7 +34,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 	for name, old := range before {
 		if p, kept := routes[name]; !kept || p.self() != old.self() {
 			rt.remove(old.self())
-			for _, g := range old.self().Protections {
+			for _, g := range old.self().checks {
 				gained[g]--
 			}
 			moved = moved || !kept
@@ -43,7 +43,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 	for name, p := range routes {
 		if old, known := before[name]; !known || p.self() != old.self() {
 			rt.add(p.self())
-			for _, g := range p.self().Protections {
+			for _, g := range p.self().checks {
 				gained[g]++
 			}
 			moved = moved || !known || !SameRequests(p.self().Resource, old.self().Resource)
@@ -60,7 +60,7 @@ func (rt *Router) add(p *Route) {
 	for i, path := range p.Resource.Paths {
 		matcher := pathtree.Compile(path)
 		var folded func() *pathtree.Pattern
-		if len(p.Protections) > 0 {
+		if len(p.checks) > 0 {
 			folded = sync.OnceValue(matcher.Folded)
 		}
 		for _, host := range p.HostKeys() {

@@ -20,8 +20,11 @@ type search struct {
 	preflight  bool
 	reading    string // the path that conditions see in place of the request's, or ""
 
-	err            error            // of the first condition that could not be evaluated
-	pathConditions []*pathCondition // those that the last lookup has evaluated, with strictPaths
+	nth     int // the value of repeated fields that conditions see, from 1; 0 for all
+	repeats int // the most values of a field that a condition has read, if there were several
+
+	err            *httpmsg.StatusError // of the first condition that could not be evaluated
+	pathConditions []*pathCondition     // those that the last lookup has evaluated, with strictPaths
 
 	folded      []byte
 	values      []string // of the last successful call of matches
@@ -37,12 +40,17 @@ func (rt *Router) searchFor(r *http.Request, conditions Evaluator) *search {
 	if len(rt.hosts) > 0 {
 		s.host = resource.CanonicalHost(r.Host)
 	}
-	s.preflight = r.Method == http.MethodOptions && r.Header.Get("Origin") != "" && r.Header.Get("Access-Control-Request-Method") != ""
+	s.preflight = isPreflight(r)
 	return s
+}
+
+func isPreflight(r *http.Request) bool {
+	return r.Method == http.MethodOptions && r.Header.Get("Origin") != "" && r.Header.Get("Access-Control-Request-Method") != ""
 }
 
 func (s *search) release() {
 	s.Router, s.request, s.conditions, s.reading, s.err = nil, nil, nil, "", nil
+	s.nth, s.repeats = 0, 0
 	searches.Put(s)
 }
 
@@ -62,7 +70,7 @@ func (s *search) lookup(method, path string) *Entry {
 		return c
 	}
 	get := s.best(http.MethodGet, path)
-	if c == nil || get != nil && Compare(get, c) < 0 && missingGuard(c.Route, get.Route) != nil {
+	if c == nil || get != nil && Compare(get, c) < 0 && lacksGuard(c.Route, get.Route) {
 		return get
 	}
 	return c
@@ -127,12 +135,14 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 
 // holds evaluates the condition of an entry as if the request had the given method.
 func (s *search) holds(c *Entry, method, path string) (bool, error) {
-	as := Reading{Path: s.reading}
+	as := Reading{Path: s.reading, Nth: s.nth}
 	if s.request != nil && method != httpmsg.Method(s.request) {
 		as.Method = method
 	}
 	if c.Route.condition.readsParams && (s.reading != "" && s.matches(c.matcher, s.reading) || s.matches(c.matcher, path)) {
 		as.Params = paramsOf(c.matcher, s.values)
 	}
-	return s.conditions.Holds(c.Route, s.request, as)
+	holds, repeats, err := s.conditions.Holds(c.Route, s.request, as)
+	s.repeats = max(s.repeats, repeats)
+	return holds, err
 }

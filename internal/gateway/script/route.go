@@ -16,8 +16,7 @@ func (c *Bundle) Begin(w http.ResponseWriter, r *http.Request, record *Record, i
 	if err != nil {
 		return nil, c.runtime.unloaded(r.Context(), record.Names, err)
 	}
-	record.meet(u.prog)
-	return c.newRunner(w, r, u, record.Names, info, traced), nil
+	return c.newRunner(w, r, u, record.Names, info, traced).watch(record), nil
 }
 
 // Respond runs the hooks of a route without a service.

@@ -28,6 +28,7 @@ type Runner struct {
 	vm      *js.VM      // borrowed, or nil
 	before  savedHeader // the response headers that earlier handlers have set
 
+	record *Record     // nil for a step, before which no cache stores
 	state  *hook.State // or nil
 	traced bool
 	hook   int // that runs, in hook.Hooks
@@ -140,6 +141,9 @@ func (s *Runner) borrow() (err error) {
 // After other failures it may be unusable.
 func (s *Runner) returned(err error) error {
 	s.ended(err)
+	if s.record != nil && s.scope.ReadClient() {
+		s.record.MarkPersonal()
+	}
 	if err != nil {
 		s.failed(err)
 	}

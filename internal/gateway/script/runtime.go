@@ -47,14 +47,23 @@ func (rt *Runtime) Wait(ctx context.Context) int { return rt.tasks.wait(ctx) }
 type Record struct {
 	telemetry.Names
 	State hook.State
-	// Guards counts what the request has passed that may reject another request for the same URL. A cache does not
-	// store a response from behind any of that.
-	Guards int
+	// Admitted reports that a guard of the current route has accepted the request.
+	Admitted bool
+
+	personal uint32
 }
 
-// meet notes a module on the way of the request. One that only responds is like an upstream.
-func (r *Record) meet(p *js.Program) {
-	if p.Has(hook.RequestModifier) {
-		r.Guards++
+// MarkPersonal records that another request for the same URL may get another response, or be rejected.
+func (r *Record) MarkPersonal() { r.personal++ }
+
+// Personal counts the calls of MarkPersonal. A cache stores a response only if there was none behind it.
+func (r *Record) Personal() uint32 { return r.personal }
+
+// watch makes the hooks of a route or a site mark their response as personal if they can reject the request, or once
+// they have read more of it than its method and URL. A requestHandler is like an upstream.
+func (s *Runner) watch(record *Record) *Runner {
+	if s.record = record; s.prog.Has(hook.RequestModifier) {
+		record.MarkPersonal()
 	}
+	return s
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -121,8 +122,8 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 	if err != nil {
 		return c.runtime.unloaded(r.Context(), record.Names, err)
 	}
-	record.meet(u.prog)
-	return c.around(u, w, r, record.Names, hook.Info{RemoteAddr: client, State: &record.State, Namespace: s.view}, next)
+	info := hook.Info{RemoteAddr: client, State: &record.State, Namespace: s.view}
+	return c.newRunner(w, r, u, record.Names, info, telemetry.Traced(r.Context())).watch(record).around(next)
 }
 
 // pass calls next, and passes its response or error to the hooks.

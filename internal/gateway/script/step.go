@@ -27,8 +27,9 @@ func (b Bundles) NewStep(modules []*resource.Module, names telemetry.Names, opti
 // With returns a copy of the step that runs on other bundles.
 func (s *Step) With(b Bundles) *Step { return b.NewStep(s.Modules, s.Names, s.options) }
 
-// Serve runs the hooks around next, as [Site.Serve] does.
-func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, next Next) error {
+// Serve runs the hooks around next, as [Site.Serve] does. If denied is not nil, it is returned in place of running a
+// module with a requestHandler.
+func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, denied error, next Next) error {
 	u, err := s.Bundle.load(r.Context())
 	if err == nil {
 		info.Options, err = s.optionsFor(u)
@@ -36,7 +37,10 @@ func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, nex
 	if err != nil {
 		return s.Bundle.runtime.unloaded(r.Context(), s.Names, err)
 	}
-	return s.Bundle.around(u, w, r, s.Names, info, next)
+	if denied != nil && u.prog.Has(hook.RequestHandler) {
+		return denied
+	}
+	return s.Bundle.newRunner(w, r, u, s.Names, info, telemetry.Traced(r.Context())).around(next)
 }
 
 // optionsFor are the options with the defaults of the module. They were checked when they were stored, but
@@ -51,14 +55,13 @@ func (s *Step) optionsFor(u *program) (json.RawMessage, error) {
 	return f.options, f.err
 }
 
-// around runs the hooks of a bundle around next.
-func (c *Bundle) around(u *program, w http.ResponseWriter, r *http.Request, names telemetry.Names, info hook.Info, next Next) error {
-	v := c.newRunner(w, r, u, names, info, telemetry.Traced(r.Context()))
+// around runs the hooks around next.
+func (v *Runner) around(next Next) error {
 	defer v.Finish()
 	responded, err := v.modifyRequest()
 	switch {
 	case responded, err != nil:
-	case u.prog.Has(hook.RequestHandler):
+	case v.prog.Has(hook.RequestHandler):
 		err = v.run(hook.RequestHandler, v.scope.RequestHandler)
 	default:
 		return v.pass(next)

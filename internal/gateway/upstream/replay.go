@@ -48,7 +48,7 @@ func (x *Exchange) Settings() (map[string]string, error) {
 	for name, value := range fields {
 		all[name] = string(value)
 	}
-	for _, name := range [...]string{"name", "namespace", "tags", "use", "hideDGateHeaders", "disableQueryParams", "urls", "proxy"} {
+	for _, name := range [...]string{"name", "namespace", "tags", "use", "hideDGateHeaders", "disableQueryParams", "literalPaths", "urls", "proxy"} {
 		delete(all, name)
 	}
 	if proxy, ok := fields["proxy"]; ok {

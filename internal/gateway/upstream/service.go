@@ -218,11 +218,6 @@ func (s *Stats) Totals(c *traffic.Counts) {
 	}
 }
 
-// HasBasePath reports whether a URL of the service, which may be nil, has a path.
-func (s *Service) HasBasePath() bool {
-	return s != nil && slices.ContainsFunc(s.targets, func(t *Target) bool { return len(t.path) > 1 })
-}
-
 // Keys returns the service and the secrets of its credentials.
 func (s *Service) Keys() []resource.Key {
 	return append(CredentialKeys(s.Resource), s.Resource.Key())

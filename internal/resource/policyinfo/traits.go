@@ -12,11 +12,24 @@ const (
 	NoGuard
 	// KnownGuard requires credentials or an allowed address.
 	KnownGuard
+	// PartialGuard rejects some clients and admits all others, as a list of denied addresses does.
+	PartialGuard
 )
 
-// Traits are what packages below the handlers need to know about a step. The zero value is the cautious one.
+// Traits are the one classification of a step, from its effective options. The router, the chain, the cache, exposure
+// warnings and the audit all read it. The zero value is that of a module.
 type Traits struct {
 	Guard Guard
+	// Admits is true if a request that passes the step has been accepted by a guard, for denyByDefault.
+	Admits bool
+	// NeverRejects is true if the step is known to reject no request, so that avoiding it gains nothing.
+	NeverRejects bool
+	// Portable is true if the step can judge a copy of another route's request.
+	Portable bool
+	// Delivers is true if the step serves or copies admitted requests. Under denyByDefault, it is skipped before a guard.
+	Delivers bool
+	// Opaque is true if the step may reach an upstream by itself. Under denyByDefault, it fails before a guard.
+	Opaque bool
 	// Access says which changes to the options of a guard are harmless.
 	Access Access
 	// KeepsRequest is true if the step does not rewrite requests, so that it cannot steer one past a later guard.
@@ -33,6 +46,14 @@ type Traits struct {
 	ReportsUsage, NeedsUsage bool
 	// Level is the feature level that all nodes need for these options, or 0 if the first level with policies is enough.
 	Level int
+}
+
+// Declared returns the traits of a step with the given value of its field guard.
+func (t Traits) Declared(guard bool) Traits {
+	if guard && t.Guard == UnknownGuard {
+		t.Admits, t.Opaque = true, false
+	}
+	return t
 }
 
 // TraitsOf returns the traits of a policy with the given options, which it decodes: keep the result.

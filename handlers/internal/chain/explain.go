@@ -1,0 +1,59 @@
+package chain
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+)
+
+// Explain sets the state of each step for a request, without running any. steps are in the order of the chain. The error
+// is one that the request gets regardless of its credentials, or that of an ambiguity unless they satisfy a guard.
+func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (rejection error) {
+	if m.Routing.Ambiguity != nil {
+		rejection = m.Routing.Ambiguity.Err
+	}
+	denied := m.Denied(new(gateway.Trace))
+	if m.Routing.Rejection != nil || m.Route.RespondsToPreflight(r) {
+		rejection, denied = nil, nil
+	}
+	if m.Chain() == nil {
+		return cmp.Or(rejection, denied)
+	}
+	c := s.acquire(m.Chain())
+	defer s.release(c)
+	chain := &request.Chain{Source: m.Chain(), Match: m, Params: &c.params}
+	s.begin(c, chain, request.StateOf(r), r)
+	next := 0
+	for i, st := range c.steps {
+		out := &steps[st.index]
+		switch runs, ambiguity, err := st.selects(chain, r); {
+		case i < next:
+			out.State, out.Why = explain.Skipped, "another step of this policy takes precedence"
+		case st.when != nil && st.when.LiveInput() != "":
+			out.State, out.Why = explain.Depends, "on "+st.when.LiveInput()
+		case ambiguity != nil || errors.As(err, new(*httpmsg.StatusError)):
+			rejection = cmp.Or(rejection, ambiguity, err)
+			out.State, out.Why = explain.Depends, "its condition holds for another reading of the path"
+		case err != nil:
+			out.State, out.Why = explain.Depends, "it fails: "+request.Reason(err)
+		case !runs:
+			out.State, out.Why = explain.Skipped, "its condition does not hold"
+		case denied != nil && st.class.Delivers:
+			out.State, out.Why = explain.Skipped, "no guard has accepted the request yet"
+		case denied != nil && st.class.Opaque:
+			rejection = cmp.Or(rejection, denied)
+			out.State, out.Why = explain.Skipped, "no guard has accepted the request yet"
+		default:
+			out.State, next = explain.Runs, st.next
+		}
+		if st.class.Admits && out.State != explain.Skipped {
+			denied = nil
+		}
+	}
+	return cmp.Or(c.err, rejection, denied)
+}

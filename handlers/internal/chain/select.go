@@ -1,0 +1,54 @@
+package chain
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+)
+
+// selects reports whether a step runs for a request. One that can reject it runs if its condition holds for any reading.
+// If that is another reading of the path, ambiguity is its 400 error. That is err for a step which is not built in,
+// because it may judge by the path as it was sent.
+func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambiguity, err error) {
+	if runs, err = st.applies(r); runs || err != nil || st.class.NeverRejects {
+		return runs, nil, err
+	}
+	holds := func(u *url.URL) bool {
+		return st.when.MatchAny(r, u, func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) })
+	}
+	if st.when.Varies(r) && holds(r.URL) {
+		return true, nil, nil
+	}
+	ambiguity = chain.Match.Routing.CheckSkipped(st.index, r.URL, holds)
+	if ambiguity != nil && st.class.Guard == policy.UnknownGuard {
+		return false, nil, ambiguity
+	}
+	return ambiguity != nil, ambiguity, nil
+}
+
+// applies evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice is
+// made; where neither is known to be stricter, the request is rejected.
+func (st *step) applies(r *http.Request) (bool, error) {
+	if st.when == nil {
+		return true, nil
+	}
+	matches, err := st.when.Match(r)
+	switch {
+	case err == nil:
+		return matches, nil
+	case !errors.Is(err, condition.ErrUnset):
+		return false, fmt.Errorf("use: when: %w", err)
+	case st.traits.Guard == policy.KnownGuard || rejects(st.traits.Phase):
+		return true, nil
+	case st.traits.Guard == policy.NoGuard && st.traits.Phase != policy.PhaseAny:
+		return false, nil
+	}
+	return false, caddyhttp.Error(http.StatusBadRequest, fmt.Errorf("use: when: %w", err))
+}

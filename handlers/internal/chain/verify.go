@@ -1,0 +1,88 @@
+package chain
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+)
+
+// asAmbiguity replaces a guard's rejection with the error of the reading for which it has run, unless that is nil.
+func asAmbiguity(rejection, ambiguity error) error {
+	if status := request.StatusOf(rejection); ambiguity != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
+		return ambiguity
+	}
+	return rejection
+}
+
+// Verify passes a request to next if it meets the steps that its other readings require, and that its route lacks. The
+// match may have no route. The steps judge a copy, so the request gets nothing from them but their identity headers.
+func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	ambiguity := m.Routing.Ambiguity
+	if len(ambiguity.Routes) == 0 {
+		return ambiguity.Err
+	}
+	request.StateOf(r).MarkPersonal()
+	identity := http.Header{}
+	for _, other := range ambiguity.Routes {
+		if passed, err := s.verifyAs(gateway.RouteOf(other), m, w, r, identity); !passed {
+			return err
+		}
+	}
+	for name, values := range identity {
+		if r.Header[name] = values; values == nil {
+			delete(r.Header, name)
+		}
+	}
+	return next.ServeHTTP(w, r)
+}
+
+// verifyAs is Verify for one other route. It runs the missing steps regardless of their conditions, and before a limit
+// also the authentication that it may count by. It adds the identity headers that the request is to have to identity.
+func (s *Set) verifyAs(other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header) (passed bool, err error) {
+	c := s.acquire(other.Chain)
+	defer s.release(c)
+	if c.err != nil {
+		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
+	}
+	detached := request.Detach(r.Context(), r, w)
+	chain := &request.Chain{Source: other.Chain, Match: gateway.Match{Route: other, Routing: router.Match{Route: other.Route, Path: m.Routing.Path}}, Params: &c.params}
+	s.begin(c, chain, request.StateOf(detached), detached)
+	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
+		for _, name := range c.identity {
+			if identity[name] == nil {
+				identity[name] = verified.Header[name]
+			}
+		}
+		for _, name := range c.ambiguous {
+			if !slices.Equal(verified.Header[name], r.Header[name]) {
+				identity[name] = verified.Header[name]
+			}
+		}
+		passed = true
+		return nil
+	})
+	limited := false
+	for _, st := range slices.Backward(c.steps) {
+		missing := m.Route == nil || !m.Route.Runs(other.Chain.Steps[st.index])
+		if !st.class.Portable || !missing && (!limited || st.when != nil || st.traits.Phase != policy.PhaseAuthentication) {
+			continue
+		}
+		limited = limited || st.traits.Phase == policy.PhaseLimit
+		next := handler
+		handler = caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+			request.StateOf(r).Enter(chain, st.index)
+			return st.handler.ServeHTTP(w, r, next)
+		})
+	}
+	if err = handler.ServeHTTP(w, detached); err != nil {
+		return false, asAmbiguity(err, m.Routing.Ambiguity.Err)
+	}
+	return passed, nil
+}

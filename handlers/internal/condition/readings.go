@@ -1,0 +1,81 @@
+package condition
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+)
+
+// Reading is a request as an upstream may understand it.
+type Reading struct {
+	Method string                   // replaces the request's, unless it is ""
+	URL    *url.URL                 // may be the request's
+	Nth    int                      // selects one value of each repeated field, from 1; 0 keeps all
+	Param  func(name string) string // returns the parameters of the route for URL
+}
+
+// MatchAs evaluates the condition for a reading of r. The request is not changed.
+func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
+	actual := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	overlay := caddy.NewEmptyReplacer() // also takes the captures of regular expressions
+	changed := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlay))
+	changed.URL, changed.Method = as.URL, cmp.Or(as.Method, r.Method)
+	if as.Nth > 0 {
+		changed.URL, changed.Header = selectValues(as.URL, r.Header, as.Nth)
+	}
+	if len(c.placeholders) > 0 {
+		other, original := actual, ""
+		if changed.URL != r.URL {
+			other = caddy.NewEmptyReplacer()
+			caddyhttp.PrepareRequest(&http.Request{URL: changed.URL, Header: changed.Header}, other, nil, nil)
+			original, _ = actual.GetString("http.request.orig_uri.path")
+		}
+		overlay.Map(func(key string) (any, bool) {
+			if name, ok := request.ParamName(key); ok {
+				return request.ParamValue(as.Param(name)), true
+			}
+			if strings.HasPrefix(key, "http.request.uri") || strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path ||
+				strings.HasPrefix(key, headerPrefix) || strings.HasPrefix(key, cookiePrefix) {
+				return other.Get(key)
+			}
+			return actual.Get(key)
+		})
+	}
+	return c.Match(changed)
+}
+
+// Varies reports whether the condition can see another method than that of r, or other values of a repeated field.
+func (c *Condition) Varies(r *http.Request) bool {
+	return c.reads.method && (r.Method == http.MethodHead || r.Method != strings.ToUpper(r.Method)) || c.Repeats(r) > 0
+}
+
+// MatchAny reports whether the condition holds, or cannot be evaluated, for r at the URL u with any reading of its
+// method and its repeated fields. Some upstreams accept "get", most run their GET handler for HEAD, and they disagree
+// about which value counts.
+func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string) string) bool {
+	methods := []string{r.Method, strings.ToUpper(r.Method), http.MethodGet}
+	if methods[1] != http.MethodHead {
+		methods = methods[:2]
+	}
+	repeats := c.Repeats(r)
+	if repeats > router.MaxRepeats {
+		return true
+	}
+	for _, method := range slices.Compact(methods) {
+		for nth := range repeats + 1 {
+			if holds, err := c.MatchAs(r, Reading{Method: method, URL: u, Nth: nth, Param: param}); holds || err != nil {
+				return true
+			}
+		}
+	}
+	return false
+}

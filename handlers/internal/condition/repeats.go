@@ -1,0 +1,136 @@
+package condition
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+
+	"cel.dev/cel-go/common/ast"
+	"cel.dev/cel-go/common/types"
+)
+
+// The beginnings of the placeholders for headers and cookies.
+const (
+	headerPrefix = "http.request.header."
+	cookiePrefix = "http.request.cookie."
+)
+
+// fields lists what a condition reads of the parts of a request that upstreams understand differently.
+type fields struct {
+	method                  bool
+	query, headers, cookies []string
+	unknown                 bool // the name of a parameter or header is computed, so it may read any
+}
+
+func (f *fields) addPlaceholder(key string) {
+	f.method = f.method || key == "http.request.method"
+	if name, ok := strings.CutPrefix(key, queryPrefix); ok {
+		f.query = append(f.query, name)
+	} else if name, ok := strings.CutPrefix(key, headerPrefix); ok {
+		f.headers = append(f.headers, http.CanonicalHeaderKey(name))
+	} else if name, ok := strings.CutPrefix(key, cookiePrefix); ok {
+		f.cookies = append(f.cookies, name)
+	}
+}
+
+func (f *fields) addMatcher(matcher string, args []ast.Expr) {
+	add := func(prefix string, name ast.Expr) {
+		literal, ok := name.AsLiteral().(types.String)
+		f.addPlaceholder(prefix + string(literal))
+		f.unknown = f.unknown || !ok
+	}
+	switch prefix := map[string]string{"query": queryPrefix, "header": headerPrefix}[matcher]; {
+	case matcher == "method":
+		f.method = true
+	case matcher == "header_regexp" && len(args) >= 2:
+		add(headerPrefix, args[len(args)-2])
+	case prefix != "" && len(args) > 0:
+		f.unknown = f.unknown || args[0].Kind() != ast.MapKind
+		for _, entry := range args[0].AsMap().Entries() {
+			add(prefix, entry.AsMapEntry().Key())
+		}
+	}
+}
+
+// Repeats returns the greatest number of values of a query parameter, header or cookie that the condition reads, or 0
+// if none is repeated.
+func (c *Condition) Repeats(r *http.Request) (most int) {
+	if c.reads.unknown { // no field has more values than there are
+		most = strings.Count(r.URL.RawQuery, "&") + 1
+		for _, values := range r.Header {
+			most = max(most, len(values))
+		}
+	}
+	for _, name := range c.reads.query {
+		count := 0
+		for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {
+			if queryName(pair) == name {
+				count++
+			}
+		}
+		most = max(most, count)
+	}
+	for _, name := range c.reads.headers {
+		most = max(most, len(r.Header[name]))
+	}
+	for _, name := range c.reads.cookies {
+		count := 0
+		for _, line := range r.Header["Cookie"] {
+			for pair := range strings.SplitSeq(line, ";") {
+				if strings.EqualFold(cookieName(pair), name) {
+					count++
+				}
+			}
+		}
+		most = max(most, count)
+	}
+	if most < 2 {
+		return 0
+	}
+	return most
+}
+
+func queryName(pair string) string {
+	name, _, _ := strings.Cut(pair, "=")
+	if decoded, err := url.QueryUnescape(name); err == nil {
+		return decoded
+	}
+	return name
+}
+
+func cookieName(pair string) string {
+	name, _, _ := strings.Cut(pair, "=")
+	return strings.TrimSpace(name)
+}
+
+// selectValues returns copies in which each query parameter, header and cookie has only its nth value, or its last.
+func selectValues(u *url.URL, h http.Header, nth int) (*url.URL, http.Header) {
+	selected, header := *u, make(http.Header, len(h))
+	selected.RawQuery = selectPairs(u.RawQuery, "&", queryName, nth)
+	for name, values := range h {
+		if last := min(nth, len(values)); last > 0 {
+			header[name] = values[last-1 : last]
+		}
+	}
+	if cookies := h["Cookie"]; cookies != nil { // Caddy compares their names without regard to case
+		header["Cookie"] = []string{selectPairs(strings.Join(cookies, "; "), ";", func(pair string) string { return strings.ToLower(cookieName(pair)) }, nth)}
+	}
+	return &selected, header
+}
+
+func selectPairs(list, separator string, nameOf func(pair string) string, nth int) string {
+	var kept []string
+	seen := map[string]struct{ index, count int }{}
+	for pair := range strings.SplitSeq(list, separator) {
+		name := nameOf(pair)
+		at, ok := seen[name]
+		if !ok {
+			at.index, kept = len(kept), append(kept, "")
+		}
+		if at.count++; at.count <= nth {
+			kept[at.index] = pair
+		}
+		seen[name] = at
+	}
+	return strings.Join(kept, separator)
+}
