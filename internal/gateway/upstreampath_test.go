@@ -201,11 +201,11 @@ func TestRewriteKeepsBytes(t *testing.T) {
 	}
 }
 
-// The guards and the base path of a service count for its routes, also after only the service has changed.
+// The guards and literalPaths of a service count for its routes, also after only the service has changed.
 func TestServiceAffectsMatching(t *testing.T) {
 	g, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service t; route open * /* >s; route admin * /admin/* >t")...)
-	based := change.Change{Object: &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a/v1"}}}
+	literal := change.Change{Object: &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}, LiteralPaths: true}}
 	for _, step := range []struct {
 		change []change.Change
 		path   string
@@ -213,9 +213,9 @@ func TestServiceAffectsMatching(t *testing.T) {
 	}{
 		{nil, "//admin/x", "//admin/x"},
 		{gatewaytest.ParseChanges("service t login"), "//admin/x", "400"},
-		{nil, "/..%2Fx", "/..%2Fx"},
-		{[]change.Change{based}, "/..%2Fx", "400"},
-		{gatewaytest.ParseChanges("service t"), "//admin/x", "/v1//admin/x"},
+		{[]change.Change{literal}, "//admin/x", "//admin/x"},
+		{gatewaytest.ParseChanges("service s"), "//admin/x", "400"},
+		{gatewaytest.ParseChanges("service t"), "//admin/x", "//admin/x"},
 	} {
 		if step.change != nil {
 			gatewaytest.Apply(t, w, step.change...)

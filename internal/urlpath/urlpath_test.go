@@ -2,6 +2,7 @@ package urlpath_test
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -121,4 +122,24 @@ func TestLast(t *testing.T) {
 			t.Errorf("Last(%d) = %q, want %q", n, got, want)
 		}
 	}
+}
+
+// HasHiddenDots agrees with a server that decodes the path, takes backslashes for slashes and drops parameters.
+func TestHasHiddenDots(t *testing.T) {
+	parts := strings.Fields(". .. a / ; %2e %2F %5c %3B %25 2F")
+	var walk func(path string, depth int)
+	walk = func(path string, depth int) {
+		decoded, _ := url.PathUnescape(path)
+		want := slices.ContainsFunc(strings.Split(strings.ReplaceAll(decoded, `\`, "/"), "/"), func(segment string) bool {
+			name, _, _ := strings.Cut(segment, ";")
+			return name == "." || name == ".."
+		})
+		if got := urlpath.HasHiddenDots(path); got != want {
+			t.Fatalf("%s: got %t", path, got)
+		}
+		for _, part := range parts[:len(parts)*min(depth, 1)] {
+			walk(path+part, depth-1)
+		}
+	}
+	walk("/", 5)
 }

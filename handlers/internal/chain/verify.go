@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"context"
 	"net/http"
 	"slices"
 
@@ -51,17 +52,17 @@ func (s *Set) verifyAs(other *gateway.Route, m gateway.Match, w http.ResponseWri
 	if c.err != nil {
 		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
-	detached := request.Detach(r.Context(), r, w)
+	if c.ambiguous != nil { // the route's own steps may need the credential in such a header
+		return false, m.Routing.Ambiguity.Err
+	}
+	// Without cancellation, the copy reads the placeholders of r at once, instead of when r has ended.
+	detached := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), w)
+	request.StateOf(detached).Names = other.Names
 	chain := &request.Chain{Source: other.Chain, Match: gateway.Match{Route: other, Routing: router.Match{Route: other.Route, Path: m.Routing.Path}}, Params: &c.params}
 	s.begin(c, chain, request.StateOf(detached), detached)
 	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
 		for _, name := range c.identity {
 			if identity[name] == nil {
-				identity[name] = verified.Header[name]
-			}
-		}
-		for _, name := range c.ambiguous {
-			if !slices.Equal(verified.Header[name], r.Header[name]) {
 				identity[name] = verified.Header[name]
 			}
 		}

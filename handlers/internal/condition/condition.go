@@ -82,7 +82,7 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 	return c, err
 }
 
-var errBrace = errors.New("a string must contain neither a placeholder nor a brace, except in a repeat count such as {2}")
+var errBrace = errors.New("a string must contain neither a brace nor a placeholder; only repeat counts such as {2} are allowed")
 
 // hasBrace reports whether a string has a brace outside of repeat counts.
 func hasBrace(text string) bool {

@@ -27,7 +27,6 @@ type serviceProxy struct {
 	policy     reverseproxy.Selector
 	targets    map[*reverseproxy.Upstream]*upstream.Target
 	overrides  upstream.Overrides
-	personal   bool // its rewrite or its response headers may differ between requests for one URL
 	transports *transports
 	fast       bool                       // the fast path supports all options
 	passive    *caddycompat.PassiveChecks // for the fast path; nil if failures are not counted
@@ -41,12 +40,6 @@ func newServiceProxy(ctx caddy.Context, guard egress.Guard, p *upstream.Proxied)
 	if err := s.decode(p.Service.Proxy); err != nil {
 		return nil, err
 	}
-	edits := []any{s.handler.Rewrite}
-	if s.handler.Headers != nil {
-		edits = append(edits, s.handler.Headers.Response)
-	}
-	text, _ := json.Marshal(edits) // they were decoded from JSON
-	s.personal = request.VariesByRequest(string(text))
 	ctx.Context = context.WithoutCancel(ctx.Context)
 	ctx, cancel := caddy.NewContext(ctx)
 	t := newTransports(ctx, guard)
@@ -141,9 +134,6 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 	ref := s.acquire()
 	defer ref.release()
 	upstream.ExchangeFrom(r.Context()).Override(s.overrides)
-	if s.personal {
-		request.StateOf(r).MarkPersonal()
-	}
 	r = r.WithContext(context.WithValue(r.Context(), refKey{}, ref))
 	if s.fast && f.accepts(r) && s.fastPathRetries(r) {
 		return request.WithStatus(s.forward(f, w, r))

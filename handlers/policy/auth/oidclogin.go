@@ -242,7 +242,7 @@ func constantTimeEqual(a, b string) bool {
 
 // unknownLoginPage offers a link instead of redirecting, which would loop in a browser that blocks cookies.
 const unknownLoginPage = `<!doctype html><meta charset="utf-8"><title>Login expired</title>
-<p>This login has expired, or began in another browser. <a href="/">Open the site</a> to log in again.
+<p>Sorry, this login did not begin in this browser, or too long ago. <a href="/">Open the site</a> to log in again.
 <p>If you came from a bookmark, bookmark the site instead of its login page.
 `
 

@@ -49,7 +49,11 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 	} else if len(s.guards) == 0 {
 		return nil
 	}
-	methods := [...]string{method, strings.ToUpper(method)} // some frameworks accept "get"
+	upper := strings.ToUpper(method) // some frameworks accept "get"
+	methods := [...]string{method, upper, upper}
+	if m.Route == unrouted { // the plain request would get 405 rather than fall through
+		methods[2] = anyMethod
+	}
 	for i, method := range slices.Compact(methods[:]) {
 		for s.nth = 0; s.nth <= s.repeats; s.nth++ {
 			if s.repeats > MaxRepeats && s.hasOtherGuards(m.Route) {
@@ -117,10 +121,10 @@ func (s *search) require(m *Match, owner *Entry, method, reading string) *httpms
 			continue
 		}
 		const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
-		err := ambiguousPath(problem, m.Path, method, reading, owner.Route.Resource.Name, g)
+		err := ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, owner.Route.Resource.Name, g)
 		if s.nth > 0 {
 			err = httpmsg.Errorf(http.StatusBadRequest, "ambiguous request: with one of its repeated values, route %s requires %s", owner.Route.Resource.Name, g)
-		} else if method != httpmsg.Method(s.request) && reading == urlpath.Normalize(m.Path) {
+		} else if method != anyMethod && method != httpmsg.Method(s.request) && reading == urlpath.Normalize(m.Path) {
 			err = httpmsg.Errorf(http.StatusBadRequest, "ambiguous method: "+problem, m.Path, method, reading, owner.Route.Resource.Name, g)
 		}
 		if !g.portable {
@@ -165,7 +169,7 @@ func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) 
 		if err != nil || !lacksGuard(m.Route, c.Route) || owner != nil && compareReach(c, owner) > 0 {
 			return
 		}
-		if route := c.Route.Resource; !route.Answers(method) && (method != http.MethodHead || !route.Answers(http.MethodGet)) {
+		if !c.serves(method) && (method != http.MethodHead || !c.serves(http.MethodGet)) {
 			return
 		}
 		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded)) // nothing reads the values of this match

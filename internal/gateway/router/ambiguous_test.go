@@ -44,13 +44,16 @@ func routeOrStatus(t *testing.T, n *Router, request string) string {
 	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		return fmt.Sprint(se.Status)
 	}
+	if m.Ambiguity != nil {
+		return "400" // for a guest
+	}
 	return m.Route.Resource.Name
 }
 
 func TestAmbiguousPaths(t *testing.T) {
 	const tangled = "/a//b%2F..%2F/c%5C..%5C/d/..;/e/..%3B//f%2F%2F..%5C%5C../g"
 	tests := map[string]struct {
-		service string
+		literal bool
 		routes  []string
 		want    map[string]string // results without and with strictPaths -> requests
 	}{
@@ -59,10 +62,10 @@ func TestAmbiguousPaths(t *testing.T) {
 			want: map[string]string{
 				"400/400": `//admin/x ///admin//x /admin%2Fx /%2fadmin/x /a/..%2Fadmin/x /a%2F%2e%2E%2Fadmin/x /.%2Fadmin/x /admin\x
 					/a/..%5cadmin/x /a/..;/admin/x /a/%2e.;v=1/admin;w/x /a/..%3B/admin/x /a//..%2Fadmin/x /a%2Fb/..%5Cadmin/x
-					//admin/..%2Fx //host/admin/x /a/..//admin/x HEAD//admin/x get/admin/x ` + tangled,
-				"open/400":    "/Admin/x /ADM%C4%B0N/x /admin /admin;v=1/x /;/admin/x //ADMIN;x /a/..%2FAdmin HEAD/Admin/x /ADMIN/LOGIN",
-				"open/open":   "/ /a//b /a%2Fb /a/..%2Fb /a;b /A/ /administrator /a/admin/x /admin%252Fx POST//admin/x //admin/login HEAD/admin/login",
-				"admin/admin": "/admin/x /admin//x /%61dmin/X/ /admin/..%2Fx HEAD/admin/x",
+					/admin/..%2Fx /a/..%2Fb /a/..%2FAdmin //host/admin/x /a/..//admin/x HEAD//admin/x get/admin/x ` + tangled,
+				"open/400":    "/Admin/x /ADM%C4%B0N/x /admin /admin;v=1/x /;/admin/x //ADMIN;x HEAD/Admin/x /ADMIN/LOGIN",
+				"open/open":   "/ /a//b /a%2Fb /a/...%2F..b /a;.. /a;b /A/ /administrator /a/admin/x /admin%252Fx POST//admin/x //admin/login HEAD/admin/login",
+				"admin/admin": "/admin/x /admin//x /%61dmin/X/ HEAD/admin/x",
 				"login/login": "/admin/login",
 			},
 		},
@@ -71,7 +74,7 @@ func TestAmbiguousPaths(t *testing.T) {
 			want: map[string]string{
 				"health/health": "/health",
 				"files/files":   "/Files/ /Files/A/ /Files//a /Files/a%2Fb /Files/a;b",
-				"site/site":     "/health/ /HEALTH //health HEAD/health " + tangled,
+				"site/site":     "/health/ /HEALTH //health HEAD/health",
 				"400/400":       `/Files/..%2Fx /Files/..\x /Files/..;/x`,
 			},
 		},
@@ -101,24 +104,24 @@ func TestAmbiguousPaths(t *testing.T) {
 		"stripPath": {
 			routes: []string{"api * /api/* strip", "a * /api/admin/* key", "v * /v* strip", "b * /v/admin/* key"},
 			want: map[string]string{
-				"400/400": "/api//admin/x /api/..%2Fadmin/x /api/..%2F..%2Fadmin/x /vadmin/x /v../admin/x",
-				"api/api": "/api/a//b /api/a/..%2Fb", "v/v": "/v /vx /v/x",
+				"400/400": "/api//admin/x /api/..%2Fadmin/x /api/..%2F..%2Fadmin/x /vadmin/x /v../admin/x /v..%2Fx",
+				"api/api": "/api/a//b", "v/v": "/v /vx /v/x",
 			},
 		},
-		"service with a path": {
-			service: "/v1", routes: []string{"open * /*", "pub * /pub/* strip", "admin * /admin/* key"},
-			want: map[string]string{"400/400": "/..%2Fv1/admin/x /pub/..%2Fprivate", "open/open": "/a/..%2Fb"},
-		},
 		"no/guards": {
-			service: "/v1", routes: []string{"open * /*", "admin GET /admin/*"},
-			want: map[string]string{"open/open": "//admin/x /Admin/x /..%2Fx HEAD/admin/x " + tangled},
+			routes: []string{"open * /*", "admin GET /admin/*"},
+			want:   map[string]string{"open/open": "//admin/x /Admin/x HEAD/admin/x", "400/400": "/..%2Fx /a/.;/b /a%5c%2E%2e " + tangled},
+		},
+		"literalPaths": {
+			literal: true, routes: []string{"open * /*", "admin GET /admin/* key"},
+			want: map[string]string{"open/open": "//admin/x /Admin/x /admin " + tangled, "400/400": "get/admin/x /a/../admin/x"},
 		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			routes := guardedRoutes(t, tt.routes...)
 			for _, r := range routes {
-				r.BasePath = tt.service != ""
+				r.LiteralPaths = tt.literal
 			}
 			plain := New(routes, nil, nil, false)
 			strict := New(routes, routes, plain, true)

@@ -21,6 +21,13 @@ type Entry struct {
 
 func (c *Entry) Pattern() *resource.Pattern { return &c.Route.Patterns[c.Index] }
 
+// anyMethod stands for a request that routes match whatever their methods are.
+const anyMethod = ""
+
+func (c *Entry) serves(method string) bool {
+	return method == anyMethod || c.Route.Resource.Answers(method)
+}
+
 // compareReach orders entries that match the same request by host, then by pattern.
 func compareReach(a, b *Entry) int {
 	return cmp.Or(a.Host.Compare(b.Host), pathtree.Compare(a.matcher, b.matcher))

@@ -44,7 +44,7 @@ func (p *Route) setGuards() {
 			p.RewriteKey += string(step.Options) + step.When
 		}
 		for _, name := range traits.IdentityHeaders {
-			headers = append(headers, Guard{header: http.CanonicalHeaderKey(name), portable: true})
+			headers = append(headers, Guard{header: http.CanonicalHeaderKey(name), portable: traits.Portable})
 		}
 		g := guardOf(step)
 		g.Known, g.portable = traits.Guard != policyinfo.UnknownGuard, traits.Portable

@@ -128,7 +128,7 @@ func testRoutes(t testing.TB, routes ...*resource.Route) map[string]*Route {
 	for i, r := range routes {
 		r.Name, r.Namespace = cmp.Or(r.Name, fmt.Sprintf("r%d", i)), "default"
 		var err error
-		if all[r.Name], err = NewRoute(r, r.Steps()); errors.Join(err, r.Validate()) != nil {
+		if all[r.Name], err = NewRoute(r, r.Steps(), false); errors.Join(err, r.Validate()) != nil {
 			t.Fatalf("route %s: %v", r.Name, errors.Join(err, r.Validate()))
 		}
 	}

@@ -32,7 +32,7 @@ func testPlans(patterns []string) map[string]*Route {
 		for _, c := range claims {
 			claimed[c.Token] = true
 		}
-		plans[r.Name], _ = NewRoute(r, nil) // it has no rewrite
+		plans[r.Name], _ = NewRoute(r, nil, false) // it has no rewrite
 	}
 	return plans
 }

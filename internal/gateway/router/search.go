@@ -84,7 +84,7 @@ func (s *search) best(method, path string) *Entry {
 		tree.Visit(s.folded, func(c *Entry) {
 			if c.Route.condition != nil {
 				s.conditional = append(s.conditional, c)
-			} else if (best == nil || c.precedes(best)) && c.Route.Resource.Answers(method) && s.matches(c.matcher, path) {
+			} else if (best == nil || c.precedes(best)) && c.serves(method) && s.matches(c.matcher, path) {
 				best = c
 			}
 		})
@@ -109,7 +109,7 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 		if fallback != nil && compareReach(fallback, c) < 0 {
 			break
 		}
-		if !c.Route.Resource.Answers(method) || !s.matches(c.matcher, path) {
+		if !c.serves(method) || !s.matches(c.matcher, path) {
 			continue
 		}
 		when := c.Route.condition

@@ -17,7 +17,7 @@ import (
 // and fails for anything else.
 type testConditions struct{}
 
-func (testConditions) Holds(route *Route, r *http.Request, as Reading) (holds bool, _ error) {
+func (testConditions) Holds(route *Route, r *http.Request, as Reading) (holds bool, repeats int, _ error) {
 	when, negated := strings.CutPrefix(route.Resource.When, "!")
 	name, arg, _ := strings.Cut(strings.TrimSuffix(when, "')"), "('")
 	switch name {
@@ -30,9 +30,9 @@ func (testConditions) Holds(route *Route, r *http.Request, as Reading) (holds bo
 	case "{path.id}":
 		holds = as.Params[0].Value == arg
 	default:
-		return false, errors.New("broken")
+		return false, 0, errors.New("broken")
 	}
-	return holds != negated, nil
+	return holds != negated, 0, nil
 }
 
 // routesOf compiles the routes of parseChanges.

@@ -1,0 +1,76 @@
+package tests
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// denyByDefault is turned on last, so it meets routes that could not be stored under it.
+func TestDenyByDefaultAtRequestTime(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, strings.Replace(withDirectives("reverse_proxy"), "\tdgate\n", "\tlog\n\tdgate\n", 1))
+	hidden := harness.NewUpstream(t, "hidden", harness.HTTP)
+	key := with("key-auth", fields{})
+	g.module("check", `export const requestModifier = (ctx) => { if (!ctx.queryParam("ok")) return new Response("", { status: 402 }) }`)
+	g.module("handler", `export const requestHandler = (ctx) => ctx.send("secret")`)
+	g.on("/open", nil)
+	g.on("/public/{x}", fields{"public": true})
+	g.on("/key", use(with("cors", fields{"origins": "*"}), key))
+	g.on("/when", keyAuthWhen("method('POST')"))
+	g.on("/denylist", use(with("ip", fields{"deny": "192.0.2.1"})))
+	g.on("/allowlist", use(with("ip", fields{"allow": "127.0.0.0/8"})))
+	g.on("/optional", use(with("auth", fields{"any": []any{key}, "optional": true})))
+	g.on("/module", use(fields{"module": "check"}))
+	g.on("/entry", fields{"modules": []string{"check"}})
+	g.on("/declared", use(fields{"module": "check", "guard": true}))
+	g.on("/handler", use(fields{"module": "handler"}, key))
+	g.on("/later", use(key, fields{"module": "handler"}))
+	g.on("/script", fields{"service": "", "modules": []string{"handler"}})
+	g.on("/proxy", use(with("caddy", "reverse_proxy "+hidden.URL), key))
+	g.on("/mirror", use(with("mirror", fields{"to": hidden.URL})))
+	g.on("/cached", use(fields{"key-auth": fields{}, "when": "header({'X-Api-Key': '*'})"}, with("cache", fields{"ttl": "1h"})))
+	if err := g.tryPut("route", "wrong", fields{"paths": []string{"/wrong"}, "use": []fields{{"ip": fields{"deny": "192.0.2.1"}, "guard": true}}}); !strings.Contains(fmt.Sprint(err), "use[0].guard") {
+		t.Errorf("a deny list as a guard: %v", err)
+	}
+	g.expect("200 GET /open\n200 GET /cached\n200 GET /public/a%2Fb")
+	g.setNamespace(`"denyByDefault": true`)
+	g.expect(`
+		403 GET /open
+		403 OPTIONS /open Origin=https://a.test Access-Control-Request-Method=GET
+		200 GET /public/a
+		400 GET /public/a%2Fb
+		401 GET /key
+		200 GET /key key
+		204 OPTIONS /key Origin=https://a.test Access-Control-Request-Method=GET
+		403 GET /when key
+		200 POST /when key
+		403 GET /denylist
+		200 GET /allowlist
+		403 GET /optional key
+		403 GET /module?ok=1
+		403 GET /entry?ok=1
+		402 GET /declared
+		200 GET /declared?ok=1
+		403 GET /handler
+		200 GET /later key
+		403 GET /script
+		403 GET /proxy
+		403 GET /mirror
+		200 GET /cached key
+		403 GET /cached`)
+	if err := g.AwaitLog(`"reason":"[^"]*denyByDefault: no guard has accepted the request, and route open is not public`); err != nil {
+		t.Error(err)
+	}
+	for path, want := range map[string]int{"/open": 403, "/when": 403, "/denylist": 403, "/proxy": 403, "/key": 200, "/public/a": 200} {
+		if got, body := g.explained(http.MethodGet, "localhost", path, nil); got.Status != want {
+			t.Errorf("explain %s: want %d, got %s", path, want, body)
+		}
+	}
+	if err := g.Stop(); err != nil || hidden.Requests() != 0 { // pending copies are sent on shutdown
+		t.Errorf("%d requests reached an upstream without a guard; %v", hidden.Requests(), err)
+	}
+}

@@ -1,0 +1,278 @@
+package tests
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"unicode"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+const adaKey = "the-key-of-ada-0123456789"
+
+// startWithKey returns a gateway with the service up and the consumer ada. Its Caddyfile can use {$UP}.
+func startWithKey(t *testing.T, text string) *gateway {
+	t.Helper()
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g := startGateway(t, strings.ReplaceAll(text, "{$UP}", up.URL))
+	g.service("up", nil, up.URL)
+	g.put("consumer", "ada", fields{"plan": "free", "tags": []string{"eu", "beta"}})
+	g.put("key", "k", fields{"consumer": "ada", "value": adaKey})
+	return g
+}
+
+// on stores a route to the service up. Its name is derived from its first path.
+func (g *gateway) on(paths string, f fields) {
+	g.t.Helper()
+	all := fields{"paths": strings.Fields(paths), "service": "up"}
+	maps.Copy(all, f)
+	name := strings.Join(strings.FieldsFunc(strings.Fields(paths)[0], func(r rune) bool { return !unicode.IsLetter(r) }), "-")
+	g.put("route", cmp.Or(name, "all"), all)
+}
+
+func (g *gateway) setNamespace(fields string) {
+	g.t.Helper()
+	g.apply(`{"operations": [{"kind": "namespace", "put": {"name": "default", ` + fields + `}}]}`)
+}
+
+// send sends a request such as "GET /path Name=value key", in which key stands for that of ada.
+func (g *gateway) send(line string) *harness.Answer {
+	g.t.Helper()
+	words, header := strings.Fields(line), http.Header{}
+	for _, word := range words[2:] {
+		if word == "key" {
+			word = "X-API-Key=" + adaKey
+		}
+		name, value, _ := strings.Cut(word, "=")
+		header.Add(name, value)
+	}
+	return g.do(harness.Request{Method: words[0], URL: g.Site + words[1], Header: header})
+}
+
+// expect sends requests in order. Each line is a status and a request.
+func (g *gateway) expect(lines string) {
+	g.t.Helper()
+	for line := range strings.Lines(strings.TrimSpace(lines)) {
+		want, request, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if got := g.send(request); strconv.Itoa(got.Status) != want {
+			g.t.Errorf("%s: got %d, want %s", request, got.Status, want)
+		}
+	}
+}
+
+func keyAuthWhen(when string) fields { return use(fields{"key-auth": fields{}, "when": when}) }
+
+func TestHostsAreCanonical(t *testing.T) {
+	t.Parallel()
+	// dgate_js passes on a copy of the request, which Caddy's placeholders do not read.
+	module := filepath.Join(t.TempDir(), "copy.js")
+	if err := os.WriteFile(module, []byte("export const responseModifier = () => {}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	g := startWithKey(t, strings.Replace(caddyfile, "\tdgate\n", "\troute {\n\t\tdgate_js * "+module+"\n\t\tdgate\n\t}\n", 1))
+	g.on("/matcher", keyAuthWhen("host('admin.example.com')"))
+	g.on("/placeholder", keyAuthWhen("{host} == 'admin.example.com'"))
+	g.on("/label", keyAuthWhen("{labels.2} == 'admin'"))
+	for _, path := range []string{"/matcher", "/placeholder", "/label"} {
+		for host, want := range map[string]int{
+			"www.example.com.": 200, "my_app": 200, "[::1]:80": 200, "127.0.0.1:": 200,
+			"admin.example.com": 401, "admin.example.com.": 401, "ADMIN.example.com.:80": 401,
+			"admin.example.com:80:80": 400, "admin.example.com..": 400, "admin.example.com:x": 400, "admin.example.com,a": 400, "%61dmin.example.com": 400,
+		} {
+			if got := g.send("GET " + path + " Host=" + host).Status; got != want {
+				t.Errorf("%s%s: got %d, want %d", host, path, got, want)
+			}
+		}
+	}
+	g.on("/echo", fields{"preserveHost": true})
+	if got := g.echo(harness.Request{URL: g.Site + "/echo", Header: http.Header{"Host": {"WWW.example.com.:81"}}}).Host; got != "www.example.com:81" {
+		t.Errorf("the upstream got the host %s", got)
+	}
+}
+
+func TestReadingsOfMethodsAndRepeatedValues(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, caddyfile)
+	g.on("/write", keyAuthWhen("method('DELETE')"))
+	g.on("/read", keyAuthWhen("{method} == 'GET'"))
+	g.on("/query", keyAuthWhen("!query({'action': 'show'})"))
+	g.on("/value", keyAuthWhen("{query.action} == 'drop'"))
+	g.on("/header", keyAuthWhen("!header({'X-Action': 'show'})"))
+	g.on("/cookie", keyAuthWhen("{cookie.action} == 'drop'"))
+	g.on("/caddy", use(fields{"caddy": "error 403", "when": "method('DELETE')"}))
+	g.on("/harmless", use(fields{"caddy": "header X-A 1", "when": "method('DELETE')"}))
+	g.on("/route", use(with("key-auth", fields{})))
+	g.put("route", "shown", fields{"paths": []string{"/route"}, "service": "up", "when": "query({'action': 'show'})"})
+	g.expect(`
+		200 GET /write
+		401 delete /write
+		200 delete /write key
+		200 POST /read
+		401 HEAD /read
+		401 head /read
+		200 GET /query?action=show&action=show&a=1&a=2
+		401 GET /query?action=show&action=drop
+		401 GET /query?action=show&%61ction=drop&action=show
+		200 GET /query?action=show&action=drop key
+		200 GET /value?action=a&action=b
+		401 GET /value?action=drop&action=b
+		401 GET /value?action=a&action=drop
+		401 GET /value?action=a` + strings.Repeat("&action=a", 16) + `
+		200 GET /header X-Action=show
+		401 GET /header X-Action=show X-Action=drop
+		200 GET /cookie Cookie=action=a;action=b
+		401 GET /cookie Cookie=action=a;action=drop
+		403 delete /caddy
+		200 GET /route?action=show&action=show
+		400 GET /route?action=show&action=drop
+		200 GET /route?action=show&action=drop key`)
+	if got := g.send("delete /harmless").Header.Get("X-A"); got != "" {
+		t.Error("a step that cannot reject ran for another reading")
+	}
+}
+
+// A request whose other reading belongs to another route meets that route's steps, or gets 400.
+func TestOtherReadingsMeetTheirSteps(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, strings.Replace(caddyfile, "\tdgate\n", "\tlog\n\tdgate\n", 1))
+	g.setNamespace(`"strictPaths": true`)
+	g.module("check", "export const requestModifier = () => {}")
+	g.on("/*", use(with("cors", fields{"origins": "*"}), with("cache", fields{"ttl": "1h"})))
+	g.on("/npm/{package}/{version}", use(with("key-auth", fields{"headers": fields{"X-User": "id"}})))
+	g.on("/login", use(with("rate-limit", fields{"limit": 2, "window": "1h", "by": "{path.user}{client_ip}"})))
+	g.on("/checked", use(with("validate", fields{"query": fields{"type": "object"}})))
+	g.on("/small", use(with("caddy", "request_body {\nmax_size 1KB\n}")))
+	g.on("/module/*", use(fields{"module": "check"}))
+	g.on("/own/*", keyAuthWhen("{path}.startsWith('/own/admin/')"))
+	g.expect(`
+		200 GET /npm/@scope%2Fname key
+		400 GET /npm/@scope%2Fname
+		204 OPTIONS /npm/@scope%2Fname Origin=https://a.test Access-Control-Request-Method=GET
+		200 POST /login
+		200 POST /login/
+		429 POST /LOGIN
+		429 POST /login
+		400 GET /checked/
+		400 GET //small
+		400 GET //module/x key
+		400 GET /own//admin/x
+		200 GET /own//admin/x key
+		400 GET /a/..%2Fb key
+		400 GET /a/..;/b`)
+	if err := g.AwaitLog(`"reason":"[^\n]*@scope%2Fname[^\n]*literalPaths`); err != nil {
+		t.Error(err)
+	}
+	for range 2 {
+		got := g.send("GET /npm/@scope%2Fname key X-User=mallory")
+		if !strings.Contains(got.Body, `"X-User": "ada"`) || strings.Contains(got.Header.Get("Cache-Status"), "hit") {
+			t.Errorf("the upstream must get the verified user, and the cache must not store its response:\n%s", got)
+		}
+	}
+
+	g.service("up", fields{"literalPaths": true}, harness.NewUpstream(t, "literal", harness.HTTP).URL)
+	g.expect(`
+		200 GET /npm/@scope%2Fname
+		200 GET /a/..%2Fb
+		200 GET /own//admin/x
+		200 POST /login/
+		401 GET /npm/a/b
+		400 GET /own/../npm/a/b`)
+}
+
+func TestGuardedPathsDoNotFallThrough(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, strings.Replace(caddyfile, "\tdgate\n", "\troute {\n\t\tdgate {\n\t\t\tfallthrough\n\t\t}\n\t\treverse_proxy {$UP}\n\t}\n", 1))
+	g.expect("200 GET /a/..%2Fb")
+	g.setNamespace(`"strictPaths": true`)
+	g.on("/admin/*", fields{"methods": []string{"GET"}, "use": []any{with("key-auth", fields{})}})
+	g.expect(`
+		200 GET /shop
+		200 GET /shop//a%2Fb
+		401 GET /admin/x
+		400 GET //admin/x
+		400 POST //admin/x
+		400 GET /shop/../admin/x
+		400 GET /admin%2Fx
+		400 GET /ADMIN/x
+		400 GET /admin
+		400 GET /shop/..%2Fadmin/x key
+		200 GET /admin%2Fx key`)
+}
+
+// A cache stores a response only if all that follows it is known to depend on the URL alone.
+func TestCacheKeepsTenantsApart(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, caddyfile)
+	up := harness.NewUpstream(t, "tenants", harness.HTTP).URL
+	const byHeader = "header_regexp('t', 'X-Tenant', '^([a-z]+)$')"
+	cache, rewrite := with("cache", fields{"ttl": "1h"}), with("caddy", "rewrite /t/{re.t.1}")
+	for name, tt := range map[string]struct {
+		route  fields
+		code   string
+		stores bool
+	}{
+		"redirect": {route: fields{"when": byHeader, "use": []any{cache, with("caddy", "redir https://{re.t.1}.example.com/ 301")}}},
+		"step":     {route: use(fields{"caddy": "header X-Seen 1", "when": byHeader}, cache, rewrite)},
+		"chooses":  {code: `export const fetchUpstream = (ctx) => "` + up + `/" + ctx.request().headers.get("X-Tenant")`},
+		"modifies": {code: `export const responseModifier = (ctx) => ctx.upstream().writeBody(ctx.request().headers.get("X-Tenant"))`},
+
+		"path":     {stores: true, route: fields{"when": "path_regexp('t', '^/([a-z]{4})')", "use": []any{cache, rewrite}}},
+		"byurl":    {stores: true, code: `export const fetchUpstream = (ctx) => "` + up + `" + ctx.request().path`},
+		"appends":  {stores: true, code: `export const responseModifier = (ctx) => ctx.upstream().headers.set("X-Path", ctx.request().path)`},
+		"responds": {stores: true, route: fields{"service": "", "use": []any{cache}}, code: `export const requestHandler = (ctx) => ctx.send(ctx.request().headers.get("X-Tenant"))`},
+	} {
+		if tt.route == nil {
+			tt.route = use(cache)
+		}
+		g.route(name, "up", tt.code, tt.route)
+		if first := g.send("GET /" + name + " X-Tenant=acme"); !strings.Contains(first.String(), "acme") {
+			t.Errorf("%s: the response does not show its tenant:\n%s", name, first)
+		}
+		if second := g.send("GET /" + name + " X-Tenant=globex"); strings.Contains(second.String(), "acme") != tt.stores {
+			t.Errorf("%s: want stored: %t\n%s", name, tt.stores, second)
+		}
+	}
+}
+
+func TestListsInConditions(t *testing.T) {
+	t.Parallel()
+	const secret = "0123456789abcdef0123456789abcdef"
+	g := startWithKey(t, caddyfile)
+	g.put("secret", "j", fields{"data": secret})
+	unless := func(claim string) fields {
+		return fields{"caddy": "error 403", "when": "!({query.x} in {http.auth.user." + claim + "})"}
+	}
+	for _, claim := range []string{"orgs", "org", "scope", "missing"} {
+		g.on("/"+claim, use(with("jwt", fields{"secret": "j"}), unless(claim)))
+	}
+	g.on("/tags", use(with("key-auth", fields{}), unless("tags")))
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(secret)}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	token, err := jwt.Signed(signer).Claims(map[string]any{"exp": 4102444800, "orgs": []string{"acme eu", "beta"}, "org": "acme eu", "scope": "read write"}).Serialize()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for target, want := range map[string]int{
+		"/orgs?x=beta": 200, "/orgs?x=acme+eu": 200, "/orgs?x=acme": 403, "/orgs": 403, "/org?x=acme+eu": 200, "/org?x=acme": 403,
+		"/scope?x=write": 200, "/scope?x=wri": 403, "/missing": 403, "/tags?x=beta": 200, "/tags?x=us": 403,
+	} {
+		header := http.Header{"Authorization": {"Bearer " + token}}
+		if strings.HasPrefix(target, "/tags") {
+			header = http.Header{"X-Api-Key": {adaKey}}
+		}
+		if got := g.do(harness.Request{URL: g.Site + target, Header: header}).Status; got != want {
+			t.Errorf("%s: got %d, want %d", target, got, want)
+		}
+	}
+}
