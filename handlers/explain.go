@@ -35,6 +35,9 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 	if m == nil {
 		return a, nil
 	}
+	if m.Routing.Ambiguity != nil {
+		a.Notes = append(a.Notes, "the request is served if it passes the steps that its other readings require")
+	}
 	request.StateOf(r).Names = m.Names()
 	if err := app.Policies().chains.Explain(*m, r, a.Steps); err != nil {
 		a.Status, a.Error = http.StatusServiceUnavailable, err.Error()

@@ -21,6 +21,9 @@ func TestWhen(t *testing.T) {
 		"several":            {`path('/admin/*') && !header({'X-Internal': '*'})`, 403, ""},
 		"placeholder":        {`{http.request.uri.path}.startsWith('/admin/') && {http.request.host} in ['example.com']`, 403, ""},
 		"query":              {`query({'a': '1'}) || size({http.request.uri.query.b}) > 5`, 200, ""},
+		"repeat count":       {`path_regexp('^/[a-z]{5}/[a-z]{1,3}$') && {path}.matches('n{1,}')`, 403, ""},
+		"other count":        {`path_regexp('^/[a-z]{2}/')`, 200, ""},
+		"count, no pattern":  {`path('/a{2}')`, 0, "neither a brace"},
 		"fails":              {`int({http.request.host}) > 5`, 500, ""},
 		"no expression":      {`method('POST'`, 0, "is invalid: missing ')' at '<EOF>', at character 14"},
 		"no boolean":         {`{http.request.host}.size()`, 0, "bool"},
@@ -59,6 +62,25 @@ func TestWhenWebSocket(t *testing.T) {
 		step := resource.Step{Policy: "ip", Options: json.RawMessage(`{"deny": "192.0.2.1"}`), When: when}
 		if w := through(t, r, "192.0.2.1", step); w.Code != 403 {
 			t.Errorf("%s: got %d", when, w.Code)
+		}
+	}
+}
+
+// Caddy takes a first argument that begins with a slash for a matcher.
+func TestRedirToPath(t *testing.T) {
+	p := testPolicies(t)
+	for text, want := range map[string]string{
+		"redir /login 302": "write redir * /login 302", "header A b\nredir /login permanent": "write redir * /login permanent",
+		"redir /login": "write redir * /login", "redir * /login 302": "", "redir /old /new 302": "",
+	} {
+		options, _ := json.Marshal(text)
+		step := resource.Step{Policy: "caddy", Options: options}
+		got := strings.Join(p.Warnings([]resource.Step{step}, []string{"caddy"}, nil), "\n")
+		if err := p.Try("use[0]", step); err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 		other, original := actual, ""
 		if changed.URL != r.URL {
 			other = caddy.NewEmptyReplacer()
-			caddyhttp.PrepareRequest(&http.Request{URL: changed.URL, Header: changed.Header}, other, nil, nil)
+			caddyhttp.PrepareRequest(&http.Request{URL: changed.URL, Host: r.Host, Header: changed.Header}, other, nil, nil)
 			original, _ = actual.GetString("http.request.orig_uri.path")
 		}
 		overlay.Map(func(key string) (any, bool) {

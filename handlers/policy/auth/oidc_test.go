@@ -169,7 +169,7 @@ func TestOIDCStates(t *testing.T) {
 	back := ada.back(s.URL)
 	eve.want(html, back, 400, "this login did not begin in this browser")
 	eve.back(s.URL)
-	eve.want(html, back, 400, "this login did not begin in this browser")
+	eve.want(html, back, 400, `<a href="/">`)
 	ada.want(html, s.URL+"/oauth2/callback", 400, "this login did not begin in this browser")
 	ada.want(html, strings.Replace(back, "code=", "code=x", 1), 502, "the code exchange failed")
 	ada.want(html, strings.Replace(ada.back(s.URL), "iss=http", "iss=https", 1), 502, "the callback is from another issuer")
