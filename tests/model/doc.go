@@ -2,6 +2,9 @@
 // requests, runs them through a real Caddy process, and compares what happens with a small model that shares no
 // code with the gateway. Each request is also repeated without the cache steps, and must get the same response.
 //
+// TestUpstreamModel needs no model of how requests are spelled. It puts nginx, Express and net/http behind the gateway,
+// and judges by the page that they have served.
+//
 // The default run is seeded. The long form draws new seeds, and prints them:
 //
 //	bash .ci/models tests/model

@@ -87,6 +87,7 @@ type sent struct {
 	request
 	route string
 	users []string
+	exact bool // the model has predicted the outcome
 }
 
 // browse has a client that is admitted somewhere ask for every page. Pages meet in caches after a rewrite.
@@ -181,7 +182,8 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 		literal.path = r.sent()
 	}
 	// The model predicts the outcome of these. For the others, it says only what must not happen.
-	exact := (r.spelling.loose || r.sent() == r.path) && r.method != http.MethodHead
+	// Under strictPaths, /admin is also a spelling of /admin/.
+	exact := (r.spelling.loose && !n.strict || r.sent() == r.path) && r.method != http.MethodHead && (!n.strict || r.path != "/admin")
 	route := c.config.routeOf(literal)
 	var want *visit
 	var rejecting *step
@@ -193,7 +195,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	got := c.send(t, c.subdomain, id, r, byKey)
 	t.Logf("%s: %d", r, got.status)
 	c.seen[fmt.Sprint(got.status)]++
-	this := sent{request: r}
+	this := sent{request: r, exact: exact}
 	for _, p := range got.arrived {
 		this.route, this.users = p.route, c.checkArrival(t, r, literal, p)
 	}
@@ -203,7 +205,7 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	c.sent[id] = this
 
 	switch {
-	case got.status == http.StatusBadRequest && got.page == nil && (!exact || c.mayBeAmbiguous(n, r)):
+	case got.status == http.StatusBadRequest && got.page == nil && !exact:
 		c.seen["ambiguous path"]++
 	case exact && (route == nil || rejecting != nil):
 		c.seen["rejection"]++
@@ -234,12 +236,6 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 		c.checkTransparent(t, r, id, got)
 	}
 	return got
-}
-
-// mayBeAmbiguous reports whether the gateway may reject a request that the model admits, because the same path with
-// another spelling has other guards.
-func (*testCase) mayBeAmbiguous(n *namespace, r request) bool {
-	return n.strict && (r.sent() != r.path || r.path == "/admin") // which may stand for /admin/
 }
 
 // checkAdmitted compares what the upstream and the client got with the prediction.
@@ -280,9 +276,8 @@ func (c *testCase) checkRouted(t *rapid.T, r request, n *namespace, route *route
 	}
 }
 
-// checkGuards checks that a request, which was served by the named route, has passed every guard that applies. These
-// are the guards of that route, and of the route to which the upstream's reading of the path belongs. It returns the
-// verified users, and the steps of both routes.
+// checkGuards checks that a request has passed every guard of the route that has served it. It returns the verified
+// users, and the route's steps. Whether a spelling reaches the page of another route is left to TestUpstreamModel.
 func (c *testCase) checkGuards(t *rapid.T, r, literal request, servedBy string) (users []string, steps []step) {
 	name := c.config.hosts[r.host]
 	n := c.config.namespaces[name]
@@ -291,28 +286,12 @@ func (c *testCase) checkGuards(t *rapid.T, r, literal request, servedBy string) 
 		t.Fatalf("the response is from route %s, which namespace %s does not have", servedBy, name)
 	}
 	served := &n.routes[at]
-	rewrites := func(r *route) bool {
-		return r.stripPath || r.rewrite || slices.ContainsFunc(n.chain(r), func(s step) bool { return s.rewrites })
-	}
-	v, rejecting := c.config.evaluate(literal, served, visit{anyPath: literal.path != r.sent() && rewrites(served)}, true)
+	rewrites := served.stripPath || served.rewrite || slices.ContainsFunc(n.chain(served), func(s step) bool { return s.rewrites })
+	v, rejecting := c.config.evaluate(literal, served, visit{anyPath: literal.path != r.sent() && rewrites}, true)
 	if rejecting != nil {
 		t.Fatalf("route %s served the request, although its step %s rejects it", servedBy, toJSON(rejecting))
 	}
-	steps = n.chain(served)
-
-	owner := c.config.routeOf(r)
-	switch {
-	case owner == nil || rewrites(served) || rewrites(owner): // the upstream is asked for another page
-	case r.spelling.loose && (!n.strict || served.reach(r.host) < owner.reach(r.host)): // a more specific route stays reachable
-	case r.sent() == "/admin/" && served.when != nil && strings.Contains(served.when.source, "/admin/"): // also if its condition makes it so
-	case r.method == http.MethodHead && served.reach(r.host) < owner.reach(r.host):
-	default:
-		if _, rejecting := c.config.evaluate(r, owner, visit{}, true); rejecting != nil {
-			t.Fatalf("route %s served the request, but %s belongs to route %s, whose step %s rejects it", servedBy, r.path, owner.name, toJSON(rejecting))
-		}
-		steps = slices.Concat(steps, n.chain(owner))
-	}
-	return v.users, steps
+	return v.users, n.chain(served)
 }
 
 // checkArrival checks a request that has reached the upstream, and returns the verified users.
@@ -336,8 +315,7 @@ func (c *testCase) checkCached(t *rapid.T, r, literal request, p page, exact boo
 		t.Fatalf("the response was made by route %s for %s", p.route, first.request)
 	}
 	users, _ := c.checkGuards(t, r, literal, p.route)
-	predictable := literal.path == r.sent() && (first.spelling.loose || first.path == first.sent())
-	if strings.HasPrefix(r.upstream, "private") || !strings.HasPrefix(r.upstream, "public") && predictable && !slices.Equal(users, first.users) {
+	if strings.HasPrefix(r.upstream, "private") || !strings.HasPrefix(r.upstream, "public") && exact && first.exact && !slices.Equal(users, first.users) {
 		t.Fatalf("the response for %q was made for %q: %s", users, first.users, first.request)
 	}
 }

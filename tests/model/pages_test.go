@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -95,11 +97,11 @@ type baseline struct {
 
 func startUpstreamModel(t *testing.T, upstreams []pageServer) *upstreamModel {
 	m := &upstreamModel{t: t, gateways: map[string]*rawClient{}, seen: map[string]int{}, violations: map[string]*violation{}}
-	text := strings.Replace(caddyfile, "\tlog\n\tdgate\n", "\tdgate\n", 1)
+	text := strings.Replace(caddyfile, "\tlog\n\tdgate\n", "\theader >X-Route {http.dgate.route}\n\tdgate\n", 1)
 	for _, upstream := range upstreams {
 		addr := ports.Free(t)
 		m.gateways[upstream.name] = &rawClient{addr: addr}
-		text += fmt.Sprintf("http://%s {\nroute {\ndgate {\nfallthrough\n}\nheader X-Fallthrough 1\nreverse_proxy %s\n}\n}\n", strings.TrimPrefix(addr, "127.0.0.1"), upstream.addr)
+		text += fmt.Sprintf("http://%s {\nheader >X-Route {http.dgate.route}\nroute {\ndgate {\nfallthrough\n}\nheader X-Fallthrough 1\nreverse_proxy %s\n}\n}\n", strings.TrimPrefix(addr, "127.0.0.1"), upstream.addr)
 	}
 	m.system = &system{caddy: harness.New(t, text)}
 	m.caddy.Program = *oldCaddy
@@ -202,8 +204,12 @@ func (m *upstreamModel) send(v visitor, w wire, client int) reply {
 	m.requests++
 	client = cmp.Or(client, m.requests)
 	s := m.sites[0]
-	resp, body, err := m.gateways[map[bool]string{true: s.upstream.name}[s.fallsThrough]].do(w.method, w.text(v, client)) //nolint:bodyclose // do has read it
-	if err != nil {
+	gateway := m.gateways[map[bool]string{true: s.upstream.name}[s.fallsThrough]]
+	resp, body, err := gateway.do(w.method, w.text(v, client)) //nolint:bodyclose // do has read it
+	if w.method == "post" && s.upstream.name != "go" && (err != nil || resp.StatusCode == http.StatusBadGateway) {
+		gateway.close() // these reject the method without reading the body, which can reset the connection
+		return reply{through: true}
+	} else if err != nil {
 		m.t.Fatalf("%s: %v\n%s", w, err, m.description)
 	}
 	h := resp.Header
@@ -357,7 +363,7 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 	if kind == "" {
 		return "", ""
 	}
-	if limit := m.knownLimit(w, vp.sitePage, b.first); limit != "" {
+	if limit := m.knownLimit(w, got, b.first); limit != "" {
 		m.seen["known limit: "+limit]++
 		return "", ""
 	}
@@ -368,9 +374,23 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 }
 
 // knownLimit names the limit of the gateway that lets a spelling get a page, or returns "".
-func (m *upstreamModel) knownLimit(w wire, p sitePage, plain reply) string {
+func (m *upstreamModel) knownLimit(w wire, got, plain reply) string {
+	if m.sites[0].upstream.name == "nginx" && (strings.Contains(w.query, "Action") || strings.Contains(w.query, "%61ction")) {
+		return "nginx's $arg_ ignores the letter case of a name, and does not decode it"
+	}
+	if !plain.through && (plain.status == http.StatusNotFound || plain.status == http.StatusMethodNotAllowed) {
+		// docs/routes.md allows this, or /npm/@scope%2Fname would need a second route. It does not for hidden dots.
+		route := got.header.Get("X-Route")
+		number, err := strconv.Atoi(strings.TrimPrefix(route, "r"))
+		public := err == nil && !slices.ContainsFunc(m.sites, func(s site) bool { return !s.deny || number < len(s.routes) && !s.routes[number].public })
+		if !public && (err != nil || !hiddenDots.MatchString(w.path)) {
+			return "a reading without a route"
+		}
+	}
 	return ""
 }
+
+var hiddenDots = regexp.MustCompile(`(?i)(\.|%2e){2}(%2f|%5c|\\|;)`)
 
 // checkScoped checks that a client who may have both readings of an npm package's path is served.
 func (m *upstreamModel) checkScoped(host string) {
