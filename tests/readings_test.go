@@ -206,6 +206,9 @@ func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 		400 GET /admin
 		400 GET /shop/..%2Fadmin/x key
 		200 GET /admin%2Fx key`)
+	if got := g.send("GET /shop//../admin/x"); !strings.Contains(got.Body, `"/shop/admin/x"`) {
+		t.Errorf("the next handler must get the path that was checked:\n%s", got)
+	}
 }
 
 // A cache stores a response only if all that follows it is known to depend on the URL alone.

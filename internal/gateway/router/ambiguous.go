@@ -91,6 +91,9 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 		return nil
 	}
 	m := Match{Route: unrouted, Path: urlpath.Clean(escaped), strict: s.strict}
+	if m.Path != escaped { // nginx merges slashes first, and would take /a//../admin for /admin instead of /a/admin
+		urlpath.Set(s.request.URL, m.Path)
+	}
 	path := urlpath.Normalize(m.Path)
 	err := s.checkAmbiguity(&m, s.lookup(method, path), method, path)
 	if err, s.err = cmp.Or(err, s.err), nil; err != nil {
