@@ -188,6 +188,25 @@ func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 		400 GET /own/../npm/a/b`)
 }
 
+func TestOtherReadingsUseTheirCounters(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, caddyfile)
+	limit := with("rate-limit", fields{"limit": 2, "window": "1h"})
+	g.on("/a/*", use(limit))
+	g.on("/a/login", use(limit))
+	named := with("rate-limit", fields{"name": "b", "limit": 2, "window": "1h"})
+	g.on("/b/*", use(named))
+	g.on("/b/login", use(named))
+	g.expect(`
+		200 GET /a/login
+		200 GET /a//login
+		429 GET /a/login
+		429 GET /a//login
+		200 GET /b//login
+		200 GET /b/login
+		429 GET /b//login`)
+}
+
 func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 	t.Parallel()
 	g := startWithKey(t, strings.Replace(caddyfile, "\tdgate\n", "\troute {\n\t\tdgate {\n\t\t\tfallthrough\n\t\t}\n\t\treverse_proxy {$UP}\n\t}\n", 1))

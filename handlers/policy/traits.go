@@ -41,6 +41,7 @@ type Traits struct {
 // classify derives what the gateway needs to know about a step.
 func (t Traits) classify(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
+	limit, counts := handler.(interface{ SharesCounters() bool })
 	judges := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage // by the client alone
 	return policyinfo.Traits{
 		Guard: t.Guard, Access: t.Access, KeepsRequest: t.KeepsRequest, IdentityHeaders: t.IdentityHeaders, Level: t.Level,
@@ -49,6 +50,7 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 		Admits:       t.Guard == KnownGuard,
 		NeverRejects: t.Guard == NoGuard && !t.Rejects && (t.Phase < PhaseAccess || t.Phase > PhaseValidation),
 		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && judges,
+		OwnCounters:  counts && !limit.SharesCounters(),
 		Delivers:     caches || t.Phase == PhaseDelivery && t.Guard == NoGuard,
 		Opaque:       t.Guard == UnknownGuard && t.Rehearsal != Run,
 	}

@@ -104,10 +104,11 @@ func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles s
 		p.Bundle, p.Names.Module = bundles.Get(p.modules), route.Modules[0]
 	}
 	var steps []resource.Step
+	var owners []resource.Key
 	if p.Chain != nil {
-		steps = p.Chain.Steps
+		steps, owners = p.Chain.Steps, p.Chain.Users
 	}
-	if p.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault); err != nil {
+	if p.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault, owners...); err != nil {
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
 	}
 	p.Owner, p.NeedsParams = p, p.Bundle != nil || p.Chain.ScriptSteps() != nil

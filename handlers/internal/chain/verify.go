@@ -71,7 +71,7 @@ func (s *Set) verifyAs(other *gateway.Route, m gateway.Match, w http.ResponseWri
 	})
 	limited := false
 	for _, st := range slices.Backward(c.steps) {
-		missing := m.Route == nil || !m.Route.Runs(other.Chain.Steps[st.index])
+		missing := m.Route == nil || !m.Route.Runs(other.Route, st.index)
 		if !st.class.Portable || !missing && (!limited || st.when != nil || st.traits.Phase != policy.PhaseAuthentication) {
 			continue
 		}

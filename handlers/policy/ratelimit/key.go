@@ -90,6 +90,9 @@ func unmap(address string) string {
 	return address
 }
 
+// SharesCounters reports whether equal limits of other resources count together with this one.
+func (l *RateLimit) SharesCounters() bool { return l.Name != "" }
+
 // key returns the key of a client's counter. With the zero client, it identifies the limit.
 func (l *RateLimit) key(at place, who client) ratelimit.Key {
 	switch {

@@ -18,7 +18,8 @@ type Guard struct {
 	header  string // set alone: an identity header that clients cannot forge; only in Route.Protections
 	Known   bool   // false for modules and caddy steps, which may admit everyone
 
-	portable bool // see [policyinfo.Traits.Portable]
+	counters resource.Key // the resource that lists a limit, unless its counters are shared
+	portable bool         // see [policyinfo.Traits.Portable]
 }
 
 // String names the guard in messages.
@@ -34,7 +35,7 @@ func (g Guard) String() string {
 
 // setGuards classifies the steps of a route. Optional authentication rejects no guest, but a path around it would let
 // a client forge its identity headers.
-func (p *Route) setGuards() {
+func (p *Route) setGuards(owners []resource.Key) {
 	var guards, headers, others []Guard
 	for i, step := range p.Steps {
 		traits := step.Traits()
@@ -48,6 +49,10 @@ func (p *Route) setGuards() {
 		}
 		g := guardOf(step)
 		g.Known, g.portable = traits.Guard != policyinfo.UnknownGuard, traits.Portable
+		if traits.OwnCounters && owners != nil {
+			g.counters = owners[i]
+		}
+		p.stepGuards = append(p.stepGuards, g)
 		switch {
 		case traits.NeverRejects:
 			continue
@@ -85,13 +90,13 @@ func (p *Route) NeedsGuard() bool { return p.denyByDefault && !p.Resource.Public
 // RespondsToPreflight reports whether r is a CORS preflight request, to which a step of the route responds.
 func (p *Route) RespondsToPreflight(r *http.Request) bool { return p.preflights && isPreflight(r) }
 
-// Runs reports whether the route has a step, with the same condition or without one.
-func (p *Route) Runs(step resource.Step) bool { return p.Enforces(guardOf(step)) }
+// Runs reports whether the route has a step of another, with the same condition or without one.
+func (p *Route) Runs(other *Route, step int) bool { return p.Enforces(other.stepGuards[step]) }
 
 // Enforces reports whether the route has the guard, with the same condition or without one.
 func (p *Route) Enforces(g Guard) bool {
 	return slices.ContainsFunc(p.checks, func(own Guard) bool {
 		return own.Policy == g.Policy && own.Module == g.Module && own.header == g.header && own.Options == g.Options &&
-			(own.When == "" || own.When == g.When)
+			own.counters == g.counters && (own.When == "" || own.When == g.When)
 	})
 }

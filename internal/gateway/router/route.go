@@ -23,6 +23,7 @@ type Route struct {
 	RewriteKey  string  // equal for routes that rewrite the path in the same way; empty if this one does not
 
 	checks         []Guard // what another reading must not avoid: Protections, then all else that can reject
+	stepGuards     []Guard // by index in Steps
 	denyByDefault  bool
 	condition      *condition             // nil: none
 	template       *resource.Rewrite      // nil without rewrite
@@ -31,7 +32,8 @@ type Route struct {
 }
 
 // NewRoute prepares a route for matching. With an error, the result can still be analyzed, but not served.
-func NewRoute(route *resource.Route, steps []resource.Step, denyByDefault bool) (*Route, error) {
+// owners are the resources that list the steps. A route that is served needs them.
+func NewRoute(route *resource.Route, steps []resource.Step, denyByDefault bool, owners ...resource.Key) (*Route, error) {
 	p := &Route{Resource: route, Steps: steps, denyByDefault: denyByDefault, Patterns: make([]resource.Pattern, len(route.Paths)), condition: newCondition(route.When)}
 	for i, path := range route.Paths {
 		p.Patterns[i] = resource.ParsePattern(path)
@@ -39,7 +41,7 @@ func NewRoute(route *resource.Route, steps []resource.Step, denyByDefault bool) 
 	for _, host := range route.HostPatterns() {
 		p.hosts = append(p.hosts, HostKey(host.Text))
 	}
-	p.setGuards()
+	p.setGuards(owners)
 	if route.Rewrite == "" {
 		return p, nil
 	}

@@ -26,6 +26,8 @@ type Traits struct {
 	NeverRejects bool
 	// Portable is true if the step can judge a copy of another route's request.
 	Portable bool
+	// OwnCounters is true if equal steps of different resources count separately, so that one cannot replace the other.
+	OwnCounters bool
 	// Delivers is true if the step serves or copies admitted requests. Under denyByDefault, it is skipped before a guard.
 	Delivers bool
 	// Opaque is true if the step may reach an upstream by itself. Under denyByDefault, it fails before a guard.
