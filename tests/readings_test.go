@@ -197,11 +197,13 @@ func TestOtherReadingsUseTheirCounters(t *testing.T) {
 	named := with("rate-limit", fields{"name": "b", "limit": 2, "window": "1h"})
 	g.on("/b/*", use(named))
 	g.on("/b/login", use(named))
+	g.on("/b/users/{id}", use(named, with("rate-limit", fields{"limit": 1, "window": "1h", "by": "{path.id}"})))
 	g.expect(`
 		200 GET /a/login
 		200 GET /a//login
 		429 GET /a/login
 		429 GET /a//login
+		400 GET /b//users/7
 		200 GET /b//login
 		200 GET /b/login
 		429 GET /b//login`)

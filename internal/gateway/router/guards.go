@@ -37,6 +37,7 @@ func (g Guard) String() string {
 // a client forge its identity headers.
 func (p *Route) setGuards(owners []resource.Key) {
 	var guards, headers, others []Guard
+	hasParams := slices.ContainsFunc(p.Resource.Paths, func(path string) bool { return strings.Contains(path, "{") })
 	for i, step := range p.Steps {
 		traits := step.Traits()
 		p.preflights = p.preflights || traits.Preflights && step.When == ""
@@ -49,6 +50,9 @@ func (p *Route) setGuards(owners []resource.Key) {
 		}
 		g := guardOf(step)
 		g.Known, g.portable = traits.Guard != policyinfo.UnknownGuard, traits.Portable
+		if hasParams && resource.PathParams(g.Options) != nil { // a request of another route lacks their values
+			g.portable = false
+		}
 		if traits.OwnCounters && owners != nil {
 			g.counters = owners[i]
 		}
