@@ -21,6 +21,7 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 	g.on("/public/{x}", fields{"public": true})
 	g.on("/key", use(with("cors", fields{"origins": "*"}), key))
 	g.on("/when", keyAuthWhen("method('POST')"))
+	g.on("/query", keyAuthWhen("query({'action': 'show'})"))
 	g.on("/denylist", use(with("ip", fields{"deny": "192.0.2.1"})))
 	g.on("/allowlist", use(with("ip", fields{"allow": "127.0.0.0/8"})))
 	g.on("/optional", use(with("auth", fields{"any": []any{key}, "optional": true})))
@@ -48,6 +49,8 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		204 OPTIONS /key Origin=https://a.test Access-Control-Request-Method=GET
 		403 GET /when key
 		200 POST /when key
+		200 GET /query?action=show&action=show key
+		403 GET /query?action=show&action=drop key
 		403 GET /denylist
 		200 GET /allowlist
 		403 GET /optional key

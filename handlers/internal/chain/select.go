@@ -33,6 +33,13 @@ func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambig
 	return ambiguity != nil, ambiguity, nil
 }
 
+// admits reports whether a step that runs counts as a guard. It does not if its condition is false for one of the
+// repeated values, because the upstream may use that one.
+func (st *step) admits(chain *request.Chain, r *http.Request) bool {
+	return st.class.Admits && (st.when == nil || st.when.Repeats(r) == 0 ||
+		st.when.MatchEveryValue(r, func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, r.URL.Path, name) }))
+}
+
 // applies evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice is
 // made; where neither is known to be stricter, the request is rejected.
 func (st *step) applies(r *http.Request) (bool, error) {

@@ -110,6 +110,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	for i := int(l.from); i < len(l.steps); i++ {
 		st, next := &l.steps[i], &l.links[i+1]
 		applies, ambiguity, err := st.selects(&l.chain, r)
+		if applies && unadmitted && next.admits && !st.admits(&l.chain, r) {
+			next.admits = false
+		}
 		switch {
 		case err != nil:
 			return err
@@ -119,7 +122,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			return l.chain.Match.Denied(&state.Trace)
 		case st.handler == nil:
 			var denied error
-			if unadmitted && !st.class.Admits {
+			if unadmitted && !next.admits {
 				denied = l.chain.Match.Denied(&state.Trace)
 			}
 			return l.chain.Source.Scripts[st.index].Serve(w, r, l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace), denied, func(w http.ResponseWriter, r *http.Request) error {

@@ -79,3 +79,20 @@ func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string
 	}
 	return false
 }
+
+// MatchEveryValue reports whether a condition that has selected r also holds for each value of its repeated fields.
+func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) string) bool {
+	repeats, method := c.Repeats(r), strings.ToUpper(r.Method)
+	if repeats > router.MaxRepeats {
+		return false
+	}
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	for nth := 1; nth <= repeats; nth++ {
+		if holds, err := c.MatchAs(r, Reading{Method: method, URL: r.URL, Nth: nth, Param: param}); !holds && err == nil {
+			return false
+		}
+	}
+	return true
+}
