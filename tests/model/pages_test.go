@@ -378,13 +378,19 @@ func (m *upstreamModel) knownLimit(w wire, got, plain reply) string {
 	if m.sites[0].upstream.name == "nginx" && (strings.Contains(w.query, "Action") || strings.Contains(w.query, "%61ction")) {
 		return "nginx's $arg_ ignores the letter case of a name, and does not decode it"
 	}
-	if !plain.through && (plain.status == http.StatusNotFound || plain.status == http.StatusMethodNotAllowed) {
-		// docs/routes.md allows this, or /npm/@scope%2Fname would need a second route. It does not for hidden dots.
-		route := got.header.Get("X-Route")
-		number, err := strconv.Atoi(strings.TrimPrefix(route, "r"))
-		public := err == nil && !slices.ContainsFunc(m.sites, func(s site) bool { return !s.deny || number < len(s.routes) && !s.routes[number].public })
-		if !public && (err != nil || !hiddenDots.MatchString(w.path)) {
-			return "a reading without a route"
+	for _, s := range m.sites {
+		var served siteRoute // it has no pattern after fallthrough
+		if number, err := strconv.Atoi(strings.TrimPrefix(got.header.Get("X-Route"), "r")); err == nil && number < len(s.routes) {
+			served = s.routes[number]
+		} else if err == nil {
+			continue
+		}
+		owner, _ := s.routeOf(*got.page)
+		switch {
+		case owner == nil && !plain.through && (!s.deny || !served.public) && (served.pattern == "" || !hiddenDots.MatchString(w.path)):
+			return "a reading without a route" // or /npm/@scope%2Fname would need a second route
+		case s.upstream.loose && got.page.path == "/admin" && served.pattern == "/admin/*" && (owner == nil || owner.pattern != "/admin" || owner.host != served.host):
+			return "a more specific route for /admin/ stays reachable"
 		}
 	}
 	return ""
@@ -400,7 +406,7 @@ func (m *upstreamModel) checkScoped(host string) {
 	own, _ := s.routeOf(p)
 	other, _ := s.routeOf(decoded)
 	if len(m.sites) > 1 || own == nil || other == nil || s.predict(insider, p) != "served" || s.predict(insider, decoded) != "served" ||
-		own != other && slices.ContainsFunc(s.chain(*other), func(s siteStep) bool { return s.custom }) {
+		own != other && !s.isPortable(*other) {
 		return
 	}
 	if got := m.send(insider, p.plain(), 0); !got.through {

@@ -63,7 +63,7 @@ type siteStep struct {
 	when   *siteCondition
 	passes func(visitor, sitePage) bool // nil if every first request does
 	admits bool                         // it counts for denyByDefault
-	custom bool                         // it can reject, and is neither authentication, ip nor a limit of requests
+	custom bool                         // it can reject, and cannot judge the request of another route
 }
 
 var (
@@ -76,8 +76,9 @@ var (
 		passes: func(v visitor, p sitePage) bool { return strings.HasPrefix(p.path, "/users/"+v.consumer+"/") },
 	}
 	// Limits count by a header, so that the test can begin with a new counter at any time.
-	limitStep   = siteStep{fields: object{"rate-limit": object{"limit": 1, "window": "1d", "by": "{header.X-Client}"}}}
-	budgetSteps = []siteStep{
+	limitStep    = siteStep{fields: object{"rate-limit": object{"limit": 1, "window": "1d", "by": "{header.X-Client}"}}}
+	limitPerUser = siteStep{fields: object{"rate-limit": object{"limit": 1, "window": "3d", "by": "{header.X-Client} {path.id}"}}, custom: true}
+	budgetSteps  = []siteStep{
 		{fields: object{"rate-limit": object{"limit": 100, "window": "1d", "by": "{header.X-Client}", "count": "tokens"}}, custom: true},
 		{fields: object{"llm": object{}}, custom: true},
 	}
@@ -87,6 +88,7 @@ var (
 	siteSteps = []siteStep{
 		keyStep, keyStep, keyStep, limitStep, limitStep, blockStep,
 		{fields: object{"rate-limit": object{"name": "shared", "limit": 1, "window": "2d", "by": "{header.X-Client}"}}},
+		{fields: object{"rate-limit": object{"limit": 1, "window": "4d", "by": "{header.X-Client} {host}"}}},
 		{fields: object{"key-auth": object{"plans": "gold"}}, admits: true, passes: func(v visitor, _ sitePage) bool { return plans[v.consumer] == "gold" }},
 		{fields: object{"auth": object{"any": []object{keyStep.fields}, "optional": true}}},
 		{fields: object{"ip": object{"allow": "10.0.0.0/8"}}, admits: true, passes: func(v visitor, _ sitePage) bool { return v.inside }},
@@ -169,8 +171,10 @@ func (g siteGenerator) route(pattern string) siteRoute {
 		r.when = roll(g.dice, g.conditions...)
 	}
 	switch {
-	case pattern == "/users/{id}/*" && !g.oneIn(4):
+	case pattern == "/users/{id}/*" && !g.oneIn(3):
 		r.use = []siteStep{keyStep, ownerStep}
+	case pattern == "/users/{id}/*":
+		r.use = append(r.use, limitPerUser)
 	case pattern == chatPath && !g.oneIn(4):
 		r.use = append(r.use, budgetSteps...)
 	case pattern == pricesPath:
@@ -233,6 +237,12 @@ func (s site) chain(r siteRoute) []siteStep {
 	return slices.Concat(s.use, r.use)
 }
 
+// isPortable reports whether a route can accept the request of another.
+func (s site) isPortable(r siteRoute) bool {
+	guarded := slices.ContainsFunc(s.chain(r), func(s siteStep) bool { return s.admits && s.when == nil })
+	return (!s.deny || r.public || guarded) && !slices.ContainsFunc(s.chain(r), func(s siteStep) bool { return s.custom })
+}
+
 // routeOf returns the route of a plain request, or nil. otherMethod reports whether the path has one for another method.
 func (s site) routeOf(p sitePage) (found *siteRoute, otherMethod bool) {
 	rank := func(r *siteRoute) []int {
@@ -245,6 +255,8 @@ func (s site) routeOf(p sitePage) (found *siteRoute, otherMethod bool) {
 			otherMethod = true
 		case r.when.allows(p) && (found == nil || slices.Compare(rank(r), rank(found)) < 0):
 			found = r
+		case r.method == "" && r.when != nil && strings.Contains(r.when.source, "method("):
+			otherMethod = true
 		}
 	}
 	return found, otherMethod

@@ -102,7 +102,7 @@ func (d dice) respellPath() respelling {
 		prefix := roll(d, "/", "/", "/", "//", "/.", "/%2F", "/%2e", "/.%2F", "//www", "/\\")
 		return respelling{name: "prefix " + prefix, apply: func(w *wire) { w.path = prefix + w.path }}
 	}
-	slash := roll(d, "//", "//", "%2F", "%2F", "%2f", "/%2F", "/./", "/%2e/", "%2F.%2F", "%5C", "\\", "%252F", ";v=1/")
+	slash := roll(d, "//", "//", "%2F", "%2F", "%2f", "/%2F", "%2F/", "/./", "/%2e/", "%2F.%2F", "%5C", "\\", "%252F", ";v=1/")
 	return replace("slash as "+slash, "/", func(string) string { return slash })
 }
 
