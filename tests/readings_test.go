@@ -188,6 +188,27 @@ func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 		400 GET /own/../npm/a/b`)
 }
 
+func TestOtherReadingsUseTheirCounters(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, caddyfile)
+	limit := with("rate-limit", fields{"limit": 2, "window": "1h"})
+	g.on("/a/*", use(limit))
+	g.on("/a/login", use(limit))
+	named := with("rate-limit", fields{"name": "b", "limit": 2, "window": "1h"})
+	g.on("/b/*", use(named))
+	g.on("/b/login", use(named))
+	g.on("/b/users/{id}", use(named, with("rate-limit", fields{"limit": 1, "window": "1h", "by": "{path.id}"})))
+	g.expect(`
+		200 GET /a/login
+		200 GET /a//login
+		429 GET /a/login
+		429 GET /a//login
+		400 GET /b//users/7
+		200 GET /b//login
+		200 GET /b/login
+		429 GET /b//login`)
+}
+
 func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 	t.Parallel()
 	g := startWithKey(t, strings.Replace(caddyfile, "\tdgate\n", "\troute {\n\t\tdgate {\n\t\t\tfallthrough\n\t\t}\n\t\treverse_proxy {$UP}\n\t}\n", 1))
@@ -206,6 +227,9 @@ func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 		400 GET /admin
 		400 GET /shop/..%2Fadmin/x key
 		200 GET /admin%2Fx key`)
+	if got := g.send("GET /shop//../admin/x"); !strings.Contains(got.Body, `"/shop/admin/x"`) {
+		t.Errorf("the next handler must get the path that was checked:\n%s", got)
+	}
 }
 
 // A cache stores a response only if all that follows it is known to depend on the URL alone.
