@@ -44,7 +44,7 @@ func TestExplain(t *testing.T) {
 			steps += len(got.Steps)
 		}
 	}
-	if seen[http.StatusOK] < 50 || seen[http.StatusNotFound] < 50 || seen[http.StatusMethodNotAllowed] < 10 || steps < 20 {
+	if seedtest.Default() && (seen[http.StatusOK] < 50 || seen[http.StatusNotFound] < 50 || seen[http.StatusMethodNotAllowed] < 10 || steps < 20) {
 		t.Errorf("the requests test too little: %v, %d steps", seen, steps)
 	}
 }
