@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
@@ -202,21 +203,13 @@ func (k *keeper) save() {
 	k.due, k.failing = time.Now().Add(pause), err != nil
 }
 
-// write replaces the file atomically. After an error it leaves nothing behind, because the disk may be full.
+// write replaces the file atomically.
 func (k *keeper) write() (size int64, err error) {
-	temp := k.path + ".new"
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) //nolint:gosec // it is in the data directory
-	if err != nil {
-		return 0, err
-	}
-	if err = k.recorder.encode(f); err == nil {
-		size, err = f.Seek(0, io.SeekCurrent)
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(temp, k.path)
-	}
-	if err != nil {
-		_ = os.Remove(temp) // the next attempt replaces it
-	}
+	err = atomicfile.Stream(k.path, atomicfile.Options{}, func(f *os.File) (err error) {
+		if err = k.recorder.encode(f); err == nil {
+			size, err = f.Seek(0, io.SeekCurrent)
+		}
+		return err
+	})
 	return size, err
 }
