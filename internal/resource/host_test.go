@@ -102,7 +102,7 @@ func FuzzHostPattern(f *testing.F) {
 		canonical := CanonicalHost(host)
 		p, err := ParseHostPattern(pattern)
 		if err != nil {
-			t.Skip()
+			return
 		}
 		p.Match(canonical)
 		if p.Form == HostRegexp || p.HasPort() {

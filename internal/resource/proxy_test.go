@@ -88,7 +88,7 @@ func FuzzProxy(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := &Service{Name: "s", Namespace: "n", URLs: []string{"http://a", "https://b"}, Proxy: data}
 		if s.Validate() != nil {
-			t.Skip()
+			return
 		}
 		again := *s
 		if err := again.Validate(); err != nil || !bytes.Equal(again.Proxy, s.Proxy) {

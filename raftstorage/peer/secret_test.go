@@ -169,7 +169,7 @@ func FuzzParseToken(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		token, err := ParseToken(text)
 		if err != nil {
-			t.Skip()
+			return
 		}
 		again, err := ParseToken(token.String())
 		if err != nil || again.Cluster != token.Cluster || again.Secret != token.Secret || len(again.Addresses) != len(token.Addresses) {
