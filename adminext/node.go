@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // nodePaths are the endpoints that are not about the resources of one kind.
@@ -186,4 +187,29 @@ func changelog(c *call) (*reply, error) {
 		Hash   string `json:"hash"`
 		Latest string `json:"latest"`
 	}{log.Count, log.Hash, log.Latest}), nil
+}
+
+// auditRoutes lists routes with their guards, in one namespace or in all that the caller may read.
+func auditRoutes(c *call) (*reply, error) {
+	name := c.r.URL.Query().Get("namespace")
+	if name == "" || name == everywhere {
+		return dataReply(http.StatusOK, c.app.Audit(c.rights.within), nil), nil
+	}
+	if err := c.rights.in(name); err != nil {
+		return nil, err
+	}
+	report := c.app.Audit(func(namespace string) bool { return namespace == name })
+	if len(report.Namespaces) == 0 {
+		return nil, resource.Errorf(resource.NotFound, "namespace not found: %s", name)
+	}
+	return dataReply(http.StatusOK, report, nil), nil
+}
+
+// policies tells which policies resources can use on this node, and their options.
+func policies(*call) (*reply, error) {
+	all, err := policyinfo.List()
+	if err != nil {
+		return nil, err
+	}
+	return listReply(http.StatusOK, all, nil), nil
 }

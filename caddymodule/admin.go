@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/internal/version"
@@ -175,3 +176,18 @@ func (a *App) Logger() *zap.Logger { return a.logger.Named("admin") }
 
 // Version implements [adminext.App]: that of the plugin in this build of Caddy.
 func (a *App) Version() string { return version.Get().Version }
+
+// Stats implements [adminext.StatsReporter].
+func (a *App) Stats() *traffic.Reporter { return a.node.Stats }
+
+var _ adminext.StatsReporter = (*App)(nil)
+
+// Usage implements [adminext.App].
+func (a *App) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota, error) {
+	return a.node.Usage(consumer, reset)
+}
+
+// TokenUsage implements [adminext.App].
+func (a *App) TokenUsage(consumer *resource.Consumer, reset bool) []adminext.ModelUsage {
+	return a.node.Limiter.Usage(consumer.Namespace, consumer.Name, reset)
+}

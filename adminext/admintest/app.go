@@ -4,7 +4,10 @@ package admintest
 
 import (
 	"context"
+	"errors"
+	"iter"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -19,6 +22,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -218,3 +222,24 @@ func (a *App) Version() string { return "dev" }
 func (a *App) Logger() *zap.Logger { return a.log }
 
 var _ adminext.App = (*App)(nil)
+
+// Stats implements [adminext.StatsReporter]: there has been no request.
+func (a *App) Stats() *traffic.Reporter {
+	return &traffic.Reporter{Recorder: traffic.NewRecorder(), Cluster: nobody{}, Node: nobody{}}
+}
+
+func (nobody) NameOf(id string) string { return id }
+
+func (nobody) Ask(context.Context, string, []byte) ([]byte, error) { return nil, errors.ErrUnsupported }
+
+func (nobody) UnhealthyUpstreams(func(string) bool) iter.Seq[traffic.Upstream] {
+	return slices.Values([]traffic.Upstream{})
+}
+
+func (nobody) ExpiringCertificates(func(string) bool) iter.Seq[traffic.Certificate] {
+	return slices.Values([]traffic.Certificate{})
+}
+
+func (nobody) NearQuota(context.Context, func(string) bool) (traffic.Quotas, error) {
+	return traffic.Quotas{}, nil
+}

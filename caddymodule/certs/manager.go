@@ -89,3 +89,18 @@ var (
 	_ certmagic.Manager     = (*Manager)(nil)
 	_ caddyfile.Unmarshaler = (*Manager)(nil)
 )
+
+func init() { caddy.RegisterModule(new(anyHandshake)) }
+
+// anyHandshake matches every handshake. Nothing needs it; configurations for earlier versions may have it.
+type anyHandshake struct{}
+
+// CaddyModule implements [caddy.Module].
+func (*anyHandshake) CaddyModule() caddy.ModuleInfo {
+	return caddy.ModuleInfo{ID: "tls.handshake_match.dgate", New: func() caddy.Module { return new(anyHandshake) }}
+}
+
+// Match implements [caddytls.ConnectionMatcher].
+func (*anyHandshake) Match(*tls.ClientHelloInfo) bool { return true }
+
+var _ caddytls.ConnectionMatcher = (*anyHandshake)(nil)

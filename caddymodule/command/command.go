@@ -2,12 +2,17 @@
 package command
 
 import (
+	"fmt"
+	"io"
 	"os"
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
+	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
 func init() {
@@ -34,4 +39,34 @@ func init() {
 // commands are those that dgate-cli does not have. Each has a file of its own.
 func commands() []*cobra.Command {
 	return []*cobra.Command{initCommand(), devCommand(), testCommand(), checkCommand()}
+}
+
+// loadEnv adds the variables of files to the environment of the process.
+func loadEnv(cmd *cobra.Command, files []string) error {
+	_, err := variablesOf(cmd, files)
+	return err
+}
+
+// variablesOf is like [loadEnv], and returns the values that the variables in the files have afterwards.
+func variablesOf(cmd *cobra.Command, files []string) (map[string]string, error) {
+	values := map[string]string{}
+	warnings, err := envfile.Load(files, func(name, value string) error {
+		err := envfile.Setenv(name, value)
+		values[name] = os.Getenv(name) //nolint:forbidigo // the environment takes precedence over files
+		return err
+	})
+	for _, warning := range warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+	}
+	return values, err
+}
+
+// styleOf is how an output can look: colours are for terminals, unless NO_COLOR is set.
+func styleOf(out io.Writer) codeframe.Style {
+	file, ok := out.(*os.File)
+	if !ok || !term.IsTerminal(int(file.Fd())) {
+		return codeframe.Style{}
+	}
+	width, _, _ := term.GetSize(int(file.Fd()))                                                             // 0 if it is not known
+	return codeframe.Style{Width: width, Color: os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"} //nolint:forbidigo // as all programs
 }

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
 )
@@ -148,3 +151,25 @@ func (r *Report) lines(all []Line, failed bool) {
 
 // ErrNone is why nothing was tested.
 var ErrNone = errors.New("no tests were found")
+
+// Line is what a module or a test has written to its console, or why the gateway has not served a request.
+type Line struct {
+	Source string // the module, if it is from one
+	Text   string
+	Reason bool // it is not from a console
+}
+
+// takeLines returns the lines that were logged since the last call.
+func takeLines(logs *observer.ObservedLogs) (lines []Line) {
+	for _, e := range logs.TakeAll() {
+		line := Line{Text: e.Message, Source: e.LoggerName[strings.LastIndexByte(e.LoggerName, '.')+1:]}
+		for _, f := range e.Context {
+			if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
+				line.Text += ": " + err.Error()
+				line.Reason = true
+			}
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}

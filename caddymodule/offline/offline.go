@@ -5,7 +5,9 @@ package offline
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/netip"
@@ -20,7 +22,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -178,4 +182,37 @@ func (g *Gateway) Close() error {
 	}
 	defer g.cancel()
 	return g.node.Destruct()
+}
+
+// app is what the handler of a gateway finds in place of the dgate app.
+type app struct{ g *Gateway }
+
+func (a app) Gateway() *gateway.Gateway              { return a.g.node.Gateway }
+func (a app) Proxy() *handlers.Proxy                 { return a.g.proxy }
+func (a app) Policies() *handlers.Policies           { return a.g.policies }
+func (app) Wait(context.Context) error               { return nil }
+func (app) GlobalHeaderList() handlers.GlobalHeaders { return nil }
+func (app) RequireStore() error                      { return nil }
+func (app) PrepareServer(caddy.Context)              {}
+
+// Site is for sites, which there are none of.
+func (app) Site(context.Context, []*resource.Module, string, *handlers.Limits) (*script.Site, error) {
+	return nil, errors.New("sites are not available here")
+}
+
+var _ handlers.App = app{}
+
+// RemoveHealthChecks removes them from a service whose upstreams are mocks. Active checks would send requests that
+// nobody expects. Passive ones count failures by address for the whole process, so they would affect other gateways.
+func RemoveHealthChecks(service *resource.Service) (err error) {
+	if len(service.Proxy) == 0 {
+		return nil
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(service.Proxy, &fields); err != nil {
+		return fmt.Errorf("service %s: proxy: %w", service.Name, err)
+	}
+	delete(fields, "health_checks")
+	service.Proxy, err = json.Marshal(fields)
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -214,4 +215,22 @@ func (a *attempt) live(ctx context.Context, outcome state.Outcome) error {
 		return fmt.Errorf("stored at index %d, but not active: %w", index, err)
 	}
 	return nil
+}
+
+// expiryWarnings reports resources that have already expired.
+func expiryWarnings(changes []Change) (warnings []string) {
+	for _, c := range changes {
+		if c.Object == nil {
+			continue
+		}
+		key := c.Object.Key()
+		if kind, ok := resource.ByName(key.Kind); ok && kind.ExpiresAt(c.Object).Passed(time.Now()) {
+			name := key.Name
+			if kind.Scope == resource.InCollection {
+				_, name, _ = strings.Cut(name, "/")
+			}
+			warnings = append(warnings, fmt.Sprintf("%s %s: its expiresAt is in the past", key.Kind, name))
+		}
+	}
+	return warnings
 }

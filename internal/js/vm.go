@@ -180,3 +180,11 @@ func (vm *VM) Func(name string, arity int, fn func(goja.FunctionCall) goja.Value
 	}
 	return f
 }
+
+// HostExport returns what a script would import from a host module under that name, or undefined.
+func (vm *VM) HostExport(module, name string) goja.Value {
+	if vm.engine.modules[module] == nil {
+		return goja.Undefined()
+	}
+	return vm.hostExport(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(module), vm.rt.ToValue(name)}})
+}

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
 )
@@ -263,4 +264,13 @@ func (d *Domain) Keeps(before Object) error {
 		return Invalid("key", "", "is %s, but the stored key does not match the certificate in cert", Redacted)
 	}
 	return nil
+}
+
+// endsSoon is how long before the end of a certificate there must be another one, at the latest.
+const endsSoon = 30 * 24 * time.Hour
+
+// EndsSoon tells whether it is time to replace a certificate: when less than a third of its life is
+// left, and at most 30 days. Those that renew certificates by themselves have done so by then.
+func EndsSoon(cert *x509.Certificate, now time.Time) bool {
+	return cert.NotAfter.Sub(now) < min(endsSoon, cert.NotAfter.Sub(cert.NotBefore)/3)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -87,3 +88,14 @@ func (p *PassiveChecks) count(h *reverseproxy.Host) {
 		fails.Add(-1)
 	})
 }
+
+// Unavailable returns an upstream that no selection policy selects, or nil if [FindCounters] fails.
+var Unavailable = sync.OnceValue(func() *reverseproxy.Upstream { //nolint:gochecknoglobals // it never changes
+	counters, err := FindCounters(reflect.TypeFor[reverseproxy.Host]())
+	if err != nil {
+		return nil
+	}
+	full := &reverseproxy.Upstream{Host: new(reverseproxy.Host), MaxRequests: 1}
+	counters.AddRequests(full.Host, 1)
+	return full
+})

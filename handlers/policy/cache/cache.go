@@ -146,3 +146,12 @@ func (c *Cache) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"purge": options.Strings(d, &c.Purge),
 	})
 }
+
+// Lint implements [policy.Linter].
+func (c *Cache) Lint(policy.LintContext) (warnings []string) {
+	warnings = options.LintPrefixes("purge", c.Purge)
+	if c.Size > 0 && c.Size <= 8*entryWeight {
+		warnings = append(warnings, fmt.Sprintf("stores almost nothing, because size is %d bytes, not a number of responses: write a size such as 64MiB", c.Size))
+	}
+	return warnings
+}

@@ -4,6 +4,9 @@ package rehearsal
 
 import (
 	"context"
+	"crypto/sha256"
+	"io"
+	"math/rand/v2"
 	"slices"
 	"sync"
 
@@ -81,4 +84,65 @@ func Take(ctx context.Context, l *ratelimit.Limiter, key ratelimit.Key, rule rat
 	d := r.limiter.Take(key, rule)
 	r.taken = append(slices.Clip(r.taken), d)
 	return d
+}
+
+// stream is a sequence of random bytes that several goroutines may read.
+type stream struct {
+	mu     sync.Mutex
+	source *rand.ChaCha8
+}
+
+// Read implements [io.Reader].
+func (s *stream) Read(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.source.Read(p)
+}
+
+type streamKey string
+
+// Random returns the same bytes in each run of a request, so that random ids do not hide differences. Each purpose has
+// its own sequence: a new call for one does not shift the others.
+func (r *Run) Random(purpose string) io.Reader {
+	s, ok := r.locals.Load(streamKey(purpose))
+	if !ok {
+		s, _ = r.locals.LoadOrStore(streamKey(purpose), &stream{source: rand.NewChaCha8(sha256.Sum256([]byte(r.Start.Seed + purpose)))})
+	}
+	return s.(*stream)
+}
+
+// Decide is l.Decide for a request that a client waits for. In a run, it uses the limiter of the run.
+func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) ratelimit.Decision {
+	r := Of(ctx)
+	if r == nil {
+		return l.Decide(claim)
+	}
+	if claim.Mode == ratelimit.Count || claim.Mode == ratelimit.Below {
+		r.counted(claim.Key)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.replay > 0 {
+		d := r.taken[len(r.taken)-r.replay]
+		r.replay--
+		d.Receipt = ratelimit.Receipt{} // the first run has refunded it, if that was due
+		return d
+	}
+	d := r.limiter.Decide(claim)
+	r.taken = append(slices.Clip(r.taken), d)
+	return d
+}
+
+// Refund takes back what [Decide] has counted.
+func Refund(ctx context.Context, l *ratelimit.Limiter, receipt ratelimit.Receipt) {
+	if r := Of(ctx); r != nil {
+		l = r.limiter
+	}
+	l.Refund(receipt)
+}
+
+// counted records the counter of a request. Those of replays start at zero, so the decisions alone would not show that
+// a change resets a quota, or shares one that is used up.
+func (r *Run) counted(key ratelimit.Key) {
+	r.Did(Effect{Kind: "the counter of a rate limit", Value: key})
 }

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -84,4 +86,49 @@ func (c *Client) effects(ctx context.Context, call Call) (*Effects, *Answer, err
 		return nil, nil, unexpected(answer)
 	}
 	return &Effects{Index: data.Index, Each: data.Results, JSON: body.Data, Warnings: body.Warnings, ReadOnly: data.ReadOnly}, answer, nil
+}
+
+// Try has the server try several changes on live requests. The query says how.
+func (c *Client) Try(ctx context.Context, ops []Operation, query url.Values) (*candidate.Report, error) {
+	return c.report(ctx, Call{Method: http.MethodPut, Path: []string{"candidate"}, Query: query, JSON: map[string]any{"operations": ops}})
+}
+
+// Candidate reports how the candidate with an ID does.
+func (c *Client) Candidate(ctx context.Context, id string) (*candidate.Report, error) {
+	return c.report(ctx, Call{Method: http.MethodGet, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
+}
+
+// Abort ends the candidate with an ID, and gives its last report.
+func (c *Client) Abort(ctx context.Context, id string) (*candidate.Report, error) {
+	return c.report(ctx, Call{Method: http.MethodDelete, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
+}
+
+func (c *Client) report(ctx context.Context, call Call) (*candidate.Report, error) {
+	data, err := c.Data(ctx, call)
+	if err != nil {
+		return nil, err
+	}
+	r := new(candidate.Report)
+	return r, json.Unmarshal(data, r)
+}
+
+// Revert undoes a transaction, or says what it would do.
+func (c *Client) Revert(ctx context.Context, index uint64, dryRun bool) (*Effects, error) {
+	return c.undo(ctx, []string{"history", strconv.FormatUint(index, 10), "revert"}, nil, dryRun)
+}
+
+// Rollback brings back a version of a resource, or says what that would change. Version 0 is the last one that was
+// different.
+func (c *Client) Rollback(ctx context.Context, key resource.Key, version uint64, dryRun bool) (*Effects, error) {
+	body := map[string]any{"kind": key.Kind, "key": key.Fields(), "version": version}
+	return c.undo(ctx, []string{"history", "rollback"}, body, dryRun)
+}
+
+func (c *Client) undo(ctx context.Context, path []string, body any, dryRun bool) (*Effects, error) {
+	query := url.Values{}
+	if dryRun {
+		query.Set("dryRun", "true")
+	}
+	effects, _, err := c.effects(ctx, Call{Method: http.MethodPost, Path: path, Query: query, JSON: body})
+	return effects, err
 }

@@ -220,3 +220,46 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 
 // typeError is a TypeError for Go code that must not throw.
 func typeError(text string) error { return &js.TypeError{Message: text} }
+
+// Upgrade sends the opening handshake of a WebSocket under the same rules as fetch. It follows no redirect. The body
+// of a 101 response is the connection, which the caller must close.
+func (c *Client) Upgrade(r *http.Request) (*http.Response, error) {
+	if c.rules.Load().Policy == Off {
+		return nil, errOff // before any DNS lookup
+	}
+	if _, set := r.Header["User-Agent"]; !set {
+		r = r.Clone(r.Context())
+		r.Header.Set("User-Agent", userAgent)
+	}
+	return current{c}.RoundTrip(r)
+}
+
+// Waiting counts what the calls on a VM wait for of their requests: an answer, or the whole of its body.
+type Waiting struct {
+	call uint64
+	n    *atomic.Int32 // of that call
+}
+
+type waitingKey struct{}
+
+// WaitingOf returns the counter of a VM, always the same.
+func WaitingOf(vm *js.VM) *Waiting {
+	return vm.Value(waitingKey{}, func(*js.VM) any { return new(Waiting) }).(*Waiting)
+}
+
+// For tells whether a call waits for something. If it ends now, that is cut off.
+func (w *Waiting) For(call uint64) bool { return w.n != nil && w.call == call && w.n.Load() > 0 }
+
+// counted makes work for js.Async that counts.
+func counted[T any](vm *js.VM, work func() (T, error)) func(context.Context) (T, error) {
+	w := WaitingOf(vm)
+	if w.call != vm.Call() || w.n == nil {
+		w.call, w.n = vm.Call(), new(atomic.Int32)
+	}
+	n := w.n
+	n.Add(1)
+	return func(context.Context) (T, error) {
+		defer n.Add(-1)
+		return work()
+	}
+}

@@ -4,10 +4,16 @@
 package native
 
 import (
+	"bytes"
+	"io"
+	"math"
 	"reflect"
+	"slices"
+	"time"
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -207,4 +213,56 @@ func TypeName(v goja.Value) string {
 		return "number"
 	}
 	return "boolean"
+}
+
+// Namespace names the namespace that the running script belongs to, for the
+// function called what, which keeps data per namespace. Outside of a hook there is
+// none: then it throws.
+func Namespace(vm *js.VM, what string) string {
+	scope := vm.Scope()
+	switch {
+	case scope == nil && vm.Call() != 0:
+		vm.ThrowType("%s is not available while a module is being loaded: call it in a hook", what)
+	case scope == nil:
+		vm.ThrowType("request is finished")
+	}
+	if of, ok := scope.(interface{ Namespace() string }); ok && of.Namespace() != "" {
+		return of.Namespace()
+	}
+	vm.ThrowType("%s is not available: this script belongs to no namespace", what)
+	return ""
+}
+
+// Duration reads a time: a number of seconds or the text of a duration.
+func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
+	switch {
+	case goja.IsNumber(v):
+		seconds := v.ToFloat()
+		if math.IsNaN(seconds) {
+			vm.ThrowType("%s() requires a number of seconds or a duration like \"200ms\", got NaN", what)
+		}
+		return time.Duration(min(max(seconds, 0), math.MaxInt32) * float64(time.Second))
+	case goja.IsString(v):
+		d, err := duration.Parse(v.String())
+		if err != nil {
+			vm.ThrowType("%s(): %q is not a duration, expected one like \"200ms\" or a number of seconds", what, v.String())
+		}
+		return d
+	}
+	vm.ThrowType("%s() requires a number or string as a first argument, got %s", what, TypeName(v))
+	return 0
+}
+
+// maxTrusted is up to which announced size a buffer is allocated before the body has arrived.
+const maxTrusted = 1 << 20
+
+// ReadAll is [io.ReadAll] for a body whose announced size is known, or -1. The result has little spare capacity, which
+// the memory budget would not count.
+func ReadAll(r io.Reader, size int64) ([]byte, error) {
+	if size < 0 || size > maxTrusted {
+		return io.ReadAll(r)
+	}
+	buf := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+	_, err := buf.ReadFrom(r)
+	return slices.Clip(buf.Bytes()), err
 }

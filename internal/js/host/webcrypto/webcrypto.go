@@ -10,6 +10,7 @@ package webcrypto
 
 import (
 	"context"
+	"crypto/hmac"
 	"reflect"
 	"runtime"
 	"sync"
@@ -156,4 +157,13 @@ func result(vm *js.VM, v any) goja.Value {
 		return v.object(vm)
 	}
 	return vm.Runtime().ToValue(v)
+}
+
+// timingSafeEqual is Cloudflare's extension of crypto.subtle. Unlike the standard methods, it is synchronous.
+func timingSafeEqual(vm *js.VM, call goja.FunctionCall) goja.Value {
+	a, b := bytesOf(vm, "timingSafeEqual", call.Argument(0)), bytesOf(vm, "timingSafeEqual", call.Argument(1))
+	if len(a) != len(b) {
+		vm.ThrowType("timingSafeEqual: both buffers must have the same byte length: compare their digests instead")
+	}
+	return vm.Runtime().ToValue(hmac.Equal(a, b))
 }
