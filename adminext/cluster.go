@@ -2,7 +2,6 @@ package adminext
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -46,9 +45,7 @@ func (c *call) readRequest(to any) error {
 	if err != nil || len(data) == 0 {
 		return err
 	}
-	dec := json.NewDecoder(strings.NewReader(string(data)))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(to); err != nil {
+	if err := resource.StrictJSON(data, to); err != nil {
 		return resource.Errorf(resource.BadRequest, "invalid body: %s", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil

@@ -3,9 +3,7 @@
 package caddymodule
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -144,9 +142,7 @@ func (*App) CaddyModule() caddy.ModuleInfo {
 func (a *App) UnmarshalJSON(data []byte) error {
 	type fields App // without this method
 	a.stores = true
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.DisallowUnknownFields()
-	return dec.Decode((*fields)(a))
+	return resource.StrictJSON(data, (*fields)(a))
 }
 
 // Provision implements [caddy.Provisioner]. It opens nothing: `caddy validate` provisions too,

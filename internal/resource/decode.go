@@ -159,6 +159,13 @@ func PlainJSON(v any) ([]byte, error) {
 	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
 }
 
+// StrictJSON decodes the first JSON value of data, and rejects members that the struct to does not have.
+func StrictJSON(data []byte, to any) error {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.DisallowUnknownFields()
+	return dec.Decode(to)
+}
+
 type member struct {
 	name  string
 	value json.RawMessage

@@ -1,7 +1,6 @@
 package options
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -154,9 +153,7 @@ func memberType(t reflect.Type, name string) reflect.Type {
 
 // strict decodes JSON without conversions, and rewords the errors of encoding/json.
 func strict(field string, data json.RawMessage, to any) error {
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.DisallowUnknownFields()
-	err := dec.Decode(to)
+	err := resource.StrictJSON(data, to)
 	if err == nil {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"maps"
@@ -12,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -28,7 +28,7 @@ func (j JWT) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
 func (j *JWT) UnmarshalJSON(data []byte) error {
 	type fields JWT
-	if err := decodeStrict(data, (*fields)(j)); err != nil {
+	if err := resource.StrictJSON(data, (*fields)(j)); err != nil {
 		return err
 	}
 	splitClaims(&j.Claims, j.ClaimValues)
@@ -59,7 +59,7 @@ func (o OIDC) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
 func (o *OIDC) UnmarshalJSON(data []byte) error {
 	type fields OIDC
-	err := decodeStrict(data, (*fields)(o))
+	err := resource.StrictJSON(data, (*fields)(o))
 	splitClaims(&o.Claims, o.ClaimValues)
 	o.level = featureLevel(data, o.ClaimValues)
 	return err
@@ -74,12 +74,6 @@ func featureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
 		return state.LevelAccess
 	}
 	return 0
-}
-
-func decodeStrict(data []byte, to any) error {
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.DisallowUnknownFields()
-	return dec.Decode(to)
 }
 
 func mergeClaims(plain map[string]string, other map[string]json.RawMessage) map[string]json.RawMessage {

@@ -44,7 +44,7 @@ func (v *Validate) provisionStyles() error {
 	var errs []error
 	for _, field := range slices.Sorted(maps.Keys(v.Styles)) {
 		option, style := resource.MemberField("styles", field), serialization{}
-		if decodeStrict(v.Styles[field], &style) != nil {
+		if resource.StrictJSON(v.Styles[field], &style) != nil {
 			errs = append(errs, errors.New(option+" must be an object with style (a string), explode and allow_empty (true or false), or some of them"))
 			continue
 		}

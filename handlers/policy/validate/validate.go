@@ -2,7 +2,6 @@
 package validate
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -15,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -65,7 +65,7 @@ type Validate struct {
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
 func (v *Validate) UnmarshalJSON(data []byte) error {
 	type fields Validate
-	if err := decodeStrict(data, (*fields)(v)); err != nil {
+	if err := resource.StrictJSON(data, (*fields)(v)); err != nil {
 		return err
 	}
 	// An older node rejects a new option even if it is empty.
@@ -75,12 +75,6 @@ func (v *Validate) UnmarshalJSON(data []byte) error {
 		v.level = state.LevelRoutes
 	}
 	return nil
-}
-
-func decodeStrict(data []byte, to any) error {
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.DisallowUnknownFields()
-	return dec.Decode(to)
 }
 
 // defaultMaxBody is how much of a request is held in memory to be compared with a schema.
