@@ -1,7 +1,6 @@
 package hook
 
 import (
-	"fmt"
 	"reflect"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // queryView is what request.query and ctx.query() are: parameters of a URL.
@@ -80,20 +80,7 @@ func (f *frame) queryFrom(v goja.Value) []pair {
 
 // queryText is a query that a script has written, with everything escaped that would end it on the
 // wire, as URLs in browsers do it.
-func queryText(s string) string { return percentEncode(strings.TrimPrefix(s, "?"), `"#<>`) }
-
-// percentEncode escapes spaces, control characters, non-ASCII bytes and the bytes in extra.
-func percentEncode(s, extra string) string {
-	var b strings.Builder
-	for i := range len(s) {
-		if c := s[i]; c <= ' ' || c >= 0x7f || strings.IndexByte(extra, c) >= 0 {
-			fmt.Fprintf(&b, "%%%02X", c)
-		} else {
-			b.WriteByte(c)
-		}
-	}
-	return b.String()
-}
+func queryText(s string) string { return text.PercentEncode(strings.TrimPrefix(s, "?"), `"#<>`) }
 
 // texts is a value as strings: the items of an array, else the value itself.
 func (c *vmCache) texts(v goja.Value) []string {

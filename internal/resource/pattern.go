@@ -68,7 +68,7 @@ func ParsePattern(pattern string) Pattern {
 		// What is decoded to { or * here would look like a variable: it stays escaped.
 		b.WriteString(specials.Replace(urlpath.Normalize(rest[:end])))
 		rest = rest[end:]
-		end = variableEnd(rest)
+		end = VariableLen(rest)
 		b.WriteString(rest[:end])
 		rest = rest[end:]
 	}
@@ -81,8 +81,8 @@ var (
 	literals = strings.NewReplacer("{", "{{", "*", "{*") // no shape of a parameter begins like this
 )
 
-// variableEnd is the length of the parameter or wildcard that a part of a pattern begins with.
-func variableEnd(part string) int {
+// VariableLen is the length of the parameter or wildcard that a part of a pattern begins with.
+func VariableLen(part string) int {
 	depth := 0
 	for i := range len(part) {
 		switch part[i] {

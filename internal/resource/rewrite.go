@@ -98,7 +98,7 @@ func patternParams(pattern string) (names []string) {
 		if start < 0 {
 			return names
 		}
-		end := start + variableEnd(pattern[start:])
+		end := start + VariableLen(pattern[start:])
 		name, _, _ := strings.Cut(strings.Trim(pattern[start:end], "{}"), ":")
 		names, pattern = append(names, name), pattern[end:]
 	}

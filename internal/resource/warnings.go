@@ -111,7 +111,7 @@ func pathWarning(pattern string) string {
 		b.WriteString(rest[:end])
 		if rest = rest[end:]; rest != "" {
 			b.WriteString("{}")
-			rest = rest[variableEnd(rest):]
+			rest = rest[VariableLen(rest):]
 		}
 	}
 	fixed := b.String()

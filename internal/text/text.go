@@ -130,3 +130,16 @@ func Word(s string) string {
 	}
 	return s
 }
+
+// PercentEncode escapes spaces, control characters, non-ASCII bytes and the bytes in extra.
+func PercentEncode(s, extra string) string {
+	var b strings.Builder
+	for i := range len(s) {
+		if c := s[i]; c <= ' ' || c >= 0x7f || strings.IndexByte(extra, c) >= 0 {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return b.String()
+}

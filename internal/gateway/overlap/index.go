@@ -38,7 +38,7 @@ func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
 			if !variable {
 				key, variable = append(key, anySegment), true
 			}
-			i += parameterLen(p.Text[i:]) - 1
+			i += resource.VariableLen(p.Text[i:]) - 1
 		case c == '/' || !variable:
 			key, variable = append(key, max(c, firstLiteral)), false
 		}
@@ -48,24 +48,8 @@ func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
 
 // maySpan reports whether the parameter at the start of a pattern may match slashes, as in {path:.+}.pdf.
 func maySpan(pattern string) bool {
-	n := parameterLen(pattern)
+	n := resource.VariableLen(pattern)
 	return n < len(pattern) && pattern[n] != '/' && strings.Contains(pattern[:n], ":")
-}
-
-// parameterLen returns the length of the parameter at the start of a pattern, with its braces.
-func parameterLen(pattern string) int {
-	depth := 0
-	for i := range len(pattern) {
-		switch pattern[i] {
-		case '{':
-			depth++
-		case '}':
-			if depth--; depth == 0 {
-				return i + 1
-			}
-		}
-	}
-	return len(pattern)
 }
 
 // HostKey returns the key of a domain pattern. It reuses the memory of buf.

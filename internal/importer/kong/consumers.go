@@ -3,11 +3,10 @@ package kong
 import (
 	"cmp"
 	"encoding/hex"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 type consumer struct {
@@ -106,13 +105,5 @@ func (c *converter) convertKey(u *consumer, o *object, keyLines map[string]int) 
 
 // tagOf percent-encodes what a tag cannot contain, so that different groups stay different.
 func tagOf(group string) string {
-	var b strings.Builder
-	for _, c := range []byte(group) {
-		if c <= ' ' || c >= 0x7f || strings.IndexByte(",%*{}", c) >= 0 {
-			fmt.Fprintf(&b, "%%%02X", c)
-		} else {
-			b.WriteByte(c)
-		}
-	}
-	return b.String()
+	return text.PercentEncode(group, ",%*{}")
 }

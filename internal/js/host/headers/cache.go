@@ -1,7 +1,6 @@
 package headers
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // maxNames bounds how many spellings of names one VM remembers.
@@ -86,15 +86,7 @@ func Value(vm *js.VM, v goja.Value) string {
 // Location percent-encodes the bytes of a redirect target that a URI cannot have: spaces, control characters and
 // those beyond ASCII. Existing escapes stay.
 func Location(target string) string {
-	var b strings.Builder
-	for _, c := range []byte(strings.TrimSpace(target)) {
-		if c <= ' ' || c >= 0x7f {
-			fmt.Fprintf(&b, "%%%02X", c)
-		} else {
-			b.WriteByte(c)
-		}
-	}
-	return b.String()
+	return text.PercentEncode(strings.TrimSpace(target), "")
 }
 
 func refuseSymbol(vm *js.VM, v goja.Value) {
