@@ -61,8 +61,7 @@ func parseJoin(entry string) (joinEntry, error) {
 // splitAddress splits an address; the port can be left out.
 func splitAddress(address string) (host, port string, err error) {
 	host, port, err = net.SplitHostPort(address)
-	var missing *net.AddrError
-	if errors.As(err, &missing) && missing.Err == "missing port in address" {
+	if missing, ok := errors.AsType[*net.AddrError](err); ok && missing.Err == "missing port in address" {
 		host, port, err = strings.Trim(address, "[]"), DefaultPort, nil
 	}
 	if err != nil {

@@ -104,9 +104,7 @@ func inherited(ctx context.Context, addr caddy.NetworkAddress) ([]netip.AddrPort
 
 // resolve lists the addresses that a listener on host is reached at.
 func resolve(ctx context.Context, host string, port uint16) ([]netip.AddrPort, error) {
-	if host == "" {
-		host = "0.0.0.0"
-	}
+	host = cmp.Or(host, "0.0.0.0")
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // which takes IP addresses, too
 	if err != nil {
 		return nil, err

@@ -234,10 +234,5 @@ func canaryUsing(db *state.DB, secret resource.Key) (resource.PolicyHolder, erro
 }
 
 func needsSecret(holder resource.PolicyHolder, secret resource.Key) bool {
-	for _, use := range resource.SecretUses(holder) {
-		if use.Secret == secret {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(resource.SecretUses(holder), func(use resource.SecretUse) bool { return use.Secret == secret })
 }

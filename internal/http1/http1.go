@@ -13,6 +13,7 @@ package http1
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -48,9 +49,7 @@ func New(settings *http.Transport, others http.RoundTripper) *Transport {
 	}
 	for _, i := range []*idle{&t.idle, &t.secure} {
 		i.most, i.limit, i.conns = settings.MaxIdleConnsPerHost, settings.IdleConnTimeout, map[string][]*conn{}
-		if i.most == 0 {
-			i.most = http.DefaultMaxIdleConnsPerHost
-		}
+		i.most = cmp.Or(i.most, http.DefaultMaxIdleConnsPerHost)
 	}
 	t.readers.New = func() any { return bufio.NewReaderSize(nil, sizeOr(settings.ReadBufferSize, 4<<10)) }
 	t.requests.New = func() any { return new(bytes.Buffer) }

@@ -71,8 +71,7 @@ func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warning str
 			warning = abandoned
 		}
 	}
-	var failed *Error
-	if errors.As(err, &failed) && p.Stubbed && failed.Kind != Cancelled && failed.touched {
+	if failed, ok := errors.AsType[*Error](err); ok && p.Stubbed && failed.Kind != Cancelled && failed.touched {
 		return "", nil
 	}
 	return warning, err

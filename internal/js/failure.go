@@ -1,6 +1,7 @@
 package js
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,9 +13,7 @@ import (
 
 // fail ends the run with e.
 func (r *Run) fail(e *Error) *Run {
-	if e.Module == "" {
-		e.Module = r.vm.prog.entry
-	}
+	e.Module = cmp.Or(e.Module, r.vm.prog.entry)
 	e.Hook = r.hook
 	r.value, r.err, r.done = nil, e, true
 	return r

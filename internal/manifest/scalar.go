@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"math/big"
@@ -116,9 +117,7 @@ func numberOf(text string) json.RawMessage {
 		return nil
 	}
 	sign, whole, dot, fraction, exponent := strings.TrimPrefix(parts[1], "+"), parts[2], parts[3], parts[4], parts[5]
-	if whole == "" {
-		whole = "0"
-	}
+	whole = cmp.Or(whole, "0")
 	if fraction == "" {
 		dot = ""
 	}

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -90,10 +91,7 @@ func (e *FieldError) In(of Key) *FieldError {
 }
 
 func (e *FieldError) Error() string {
-	if e.Sentence != "" {
-		return e.Sentence
-	}
-	return e.Field + " " + e.Problem
+	return cmp.Or(e.Sentence, e.Field+" "+e.Problem)
 }
 
 // ErrorCode makes every field error a validation error.

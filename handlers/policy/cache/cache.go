@@ -96,15 +96,11 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 			return fmt.Errorf("%s must not be negative", option.name)
 		}
 	}
-	if c.Size == 0 {
-		c.Size = defaultCacheSize
-	}
+	c.Size = cmp.Or(c.Size, defaultCacheSize)
 	if c.MaxBody > c.Size {
 		return errors.New("max_body must not be more than size")
 	}
-	if c.MaxBody == 0 {
-		c.MaxBody = min(defaultCacheMaxBody, c.Size/4)
-	}
+	c.MaxBody = cmp.Or(c.MaxBody, min(defaultCacheMaxBody, c.Size/4))
 	if c.purgers, err = options.Prefixes(c.Purge); err != nil {
 		return fmt.Errorf("purge: %w", err)
 	}

@@ -130,12 +130,8 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 	if m.MaxBody < 0 || m.Concurrency < 0 {
 		return errors.New("max_body and concurrency must not be negative")
 	}
-	if m.MaxBody == 0 {
-		m.MaxBody = defaultMirrorBody
-	}
-	if m.Concurrency == 0 {
-		m.Concurrency = defaultMirrorCount
-	}
+	m.MaxBody = cmp.Or(m.MaxBody, defaultMirrorBody)
+	m.Concurrency = cmp.Or(m.Concurrency, defaultMirrorCount)
 	m.transport, m.timeout = m.env.Transport(), mirrorTimeout
 	m.logger, m.slots = ctx.Logger(), make(chan struct{}, m.Concurrency)
 	return nil

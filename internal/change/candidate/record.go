@@ -3,6 +3,7 @@
 package candidate
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"strconv"
@@ -97,9 +98,7 @@ func (r *Record) Takes(client string) bool {
 		return false
 	}
 	seed := r.Seed
-	if seed == "" {
-		seed = r.ID
-	}
+	seed = cmp.Or(seed, r.ID)
 	sum := sha256.Sum256([]byte(seed + " " + client))
 	return float64(binary.BigEndian.Uint64(sum[:])>>11)/(1<<53) < r.Share
 }

@@ -3,6 +3,7 @@
 package rehearsal
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"io"
@@ -55,9 +56,7 @@ func Of(ctx context.Context) *Run {
 func (r *Run) Undecided(why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.why == "" {
-		r.why = why
-	}
+	r.why = cmp.Or(r.why, why)
 }
 
 // Why is what [Run.Undecided] has noted, or "".

@@ -294,8 +294,7 @@ func sameOrigin(a, b *url.URL) bool { return a.Scheme == b.Scheme && a.Host == b
 
 // withHint says what to do where the text of the transport does not.
 func (c *Client) withHint(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "dial" && !c.options.Original {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !c.options.Original {
 		return fmt.Errorf("%w (is Caddy running? Set its admin address with --admin or DGATE_ADMIN_API)", err)
 	}
 	return err

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -110,10 +111,7 @@ func (r Request) URLs(in *url.URL) (all []string) {
 func joinPath(service, request string) string {
 	request = strings.TrimPrefix(request, "/")
 	if request == "" {
-		if service == "" {
-			return "/"
-		}
-		return service
+		return cmp.Or(service, "/")
 	}
 	return strings.TrimSuffix(service, "/") + "/" + request
 }

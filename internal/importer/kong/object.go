@@ -1,6 +1,7 @@
 package kong
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -229,9 +230,7 @@ func (o *object) integers(name string) (all []int) {
 
 func (o *object) child(name string) *object {
 	child := o.c.object(o.what+": "+name, o.node(name))
-	if child.start == 0 {
-		child.start = o.start
-	}
+	child.start = cmp.Or(child.start, o.start)
 	return child
 }
 

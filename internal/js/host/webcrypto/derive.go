@@ -1,6 +1,7 @@
 package webcrypto
 
 import (
+	"cmp"
 	"crypto/cipher"
 	"crypto/ecdsa"
 	"crypto/hkdf"
@@ -113,9 +114,7 @@ func agreement(p params, k *key, n int) job {
 		if err != nil {
 			return derived(nil, err)
 		}
-		if n == 0 {
-			n = len(secret)
-		}
+		n = cmp.Or(n, len(secret))
 		return secret[:n], nil
 	}}
 }
