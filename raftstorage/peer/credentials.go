@@ -120,14 +120,6 @@ func (c *Credentials) check() error {
 	return nil
 }
 
-// Problem tells what is wrong with the files of an own PKI since they changed: the ones from
-// before are used until they are right. Nil: nothing.
-func (c *Credentials) Problem() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.problem
-}
-
 // present returns what counts for a handshake that begins now.
 func (c *Credentials) present() (*trust, *tls.Certificate, error) {
 	c.mu.Lock()

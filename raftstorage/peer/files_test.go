@@ -211,7 +211,7 @@ func TestOwnPKIChanges(t *testing.T) {
 		t.Error("a damaged key was used")
 	}
 	b.complained(t, "failed to reload changed certificates; keeping the previous ones")
-	if err := cred.Problem(); err == nil || !strings.Contains(err.Error(), "key.pem") {
+	if err := problemOf(cred); err == nil || !strings.Contains(err.Error(), "key.pem") {
 		t.Errorf("problem is %v", err)
 	}
 	if _, err := call(t, listen(t, withFiles(t, "a", own.files(t, t.TempDir(), leaf{})), Options{}), b, ""); err != nil {
@@ -219,8 +219,8 @@ func TestOwnPKIChanges(t *testing.T) {
 	}
 	own.files(t, dir, leaf{})
 	later(6 * time.Second)
-	if third := serial(); third == second || cred.Problem() != nil {
-		t.Errorf("right again: %s, %v", third, cred.Problem())
+	if third := serial(); third == second || problemOf(cred) != nil {
+		t.Errorf("right again: %s, %v", third, problemOf(cred))
 	}
 }
 
@@ -265,4 +265,11 @@ func TestFilesErrors(t *testing.T) {
 			}
 		})
 	}
+}
+
+// problemOf returns the error of the last attempt to reload the files.
+func problemOf(c *Credentials) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.problem
 }

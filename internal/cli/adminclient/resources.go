@@ -35,8 +35,6 @@ func (c Condition) header() http.Header {
 
 // Written is the answer to a PUT.
 type Written struct {
-	// Created is true if there was no such resource before.
-	Created bool
 	// Object is the resource as it is stored now.
 	Object json.RawMessage
 	// Warnings are things to look at, although the resource was accepted.
@@ -58,11 +56,11 @@ func (c *Client) PutUntil(ctx context.Context, key resource.Key, expiresAt strin
 	if expiresAt != "" {
 		call.Query = url.Values{"expiresAt": {expiresAt}}
 	}
-	body, answer, err := c.envelope(ctx, call)
+	body, _, err := c.envelope(ctx, call)
 	if err != nil {
 		return nil, err
 	}
-	return &Written{Created: answer.Status == http.StatusCreated, Object: body.Data, Warnings: body.Warnings}, nil
+	return &Written{Object: body.Data, Warnings: body.Warnings}, nil
 }
 
 // Get reads a resource, or the subresource with that path, such as the health of a service.
