@@ -63,7 +63,6 @@ type rights struct {
 	token *resource.Token // nil for those who have no stored one
 }
 
-// everywhere tells whether the rights are for all namespaces.
 func (a *rights) everywhere() bool { return slices.Contains(a.Namespaces, resource.Everywhere) }
 
 // within tells whether the rights are for a namespace.

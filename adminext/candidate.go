@@ -19,7 +19,6 @@ type candidateReporter interface {
 	CandidateReport(id string) *candidate.Report
 }
 
-// reportOf reports how a candidate does.
 func (c *call) reportOf(rec *candidate.Record) (report *candidate.Report) {
 	if reporter, ok := c.app.(candidateReporter); ok {
 		report = reporter.CandidateReport(rec.ID)
@@ -98,7 +97,6 @@ func (c *call) selectCurrent(preferRunning bool) (*candidate.Record, error) {
 	return c.selectCandidate(preferRunning)
 }
 
-// listCandidates reports on all candidates.
 func listCandidates(c *call) (*reply, error) {
 	all, err := c.visibleCandidates()
 	reports := []*candidate.Report{}

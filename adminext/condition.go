@@ -27,7 +27,6 @@ func (t tags) has(version uint64) bool {
 	return version != 0 && (t.any || slices.Contains(t.versions, version))
 }
 
-// parseTags reads the list of tags in a header.
 func parseTags(h http.Header, name string) (tags, error) {
 	text := strings.TrimSpace(strings.Join(h.Values(name), ","))
 	t := tags{given: len(h.Values(name)) > 0, strong: true}

@@ -86,7 +86,6 @@ func getDocumentV1(c *call) (*reply, error) {
 	return c.get(key)
 }
 
-// putDocumentV1 stores the document in the body.
 func putDocumentV1(c *call) (*reply, error) {
 	obj, warnings, err := c.readLenient()
 	if err != nil {

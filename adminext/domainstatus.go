@@ -62,7 +62,6 @@ type NameStatus struct {
 	Lock string `json:"lock,omitempty"`
 }
 
-// domainStatus are the endpoints of the status of one domain.
 var domainStatus = methods{http.MethodGet: {run: getDomainStatus, need: readsAll}}
 
 func getDomainStatus(c *call) (*reply, error) {

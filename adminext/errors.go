@@ -44,7 +44,6 @@ func refuse(status int, code resource.Code, format string, args ...any) error {
 	return &statusError{status, resource.Errorf(code, format, args...)}
 }
 
-// errorBody is the JSON of an error.
 type errorBody struct {
 	Error  string                 `json:"error"`
 	Status int                    `json:"status"`

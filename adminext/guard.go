@@ -12,7 +12,6 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 )
 
-// demandsCertificates tells whether a server demands client certificates.
 func demandsCertificates(server *caddyhttp.Server) bool {
 	return slices.ContainsFunc(server.TLSConnPolicies, func(policy *caddytls.ConnectionPolicy) bool {
 		client := policy.ClientAuthentication

@@ -50,7 +50,6 @@ type UpstreamHealth struct {
 	Fails int `json:"fails"`
 }
 
-// serviceHealth are the endpoints of the health of one service.
 var serviceHealth = methods{http.MethodGet: {run: getHealth, need: reads}}
 
 // healthSegment follows the path of a service.

@@ -31,7 +31,6 @@ func historyMethods(segments []string) methods {
 	return methods{http.MethodGet: {run: showHistory, need: reads}}
 }
 
-// transactionIndex is the one in the path.
 func (c *call) transactionIndex() (uint64, error) {
 	index, err := strconv.ParseUint(c.key[0], 10, 64)
 	if err != nil {
@@ -150,7 +149,6 @@ func showHistory(c *call) (*reply, error) {
 	return okReply(one, err)
 }
 
-// revert undoes a transaction.
 func revert(c *call) (*reply, error) {
 	index, err := c.transactionIndex()
 	if err != nil {

@@ -48,7 +48,6 @@ type raftRequest struct {
 	PrevIndex uint64 `json:"prev_index"`
 }
 
-// raftAdminMethods are the endpoints of one command.
 func raftAdminMethods(command string) methods {
 	if slices.Contains(raftChanges, command) {
 		return methods{http.MethodPost: {run: runRaftAdmin, need: administrates}}

@@ -32,7 +32,6 @@ func jsonReply(status int, body any) *reply {
 	return rep
 }
 
-// textReply is an answer in plain text.
 func textReply(status int, text string) *reply {
 	rep := emptyReply(status)
 	rep.body = []byte(text)

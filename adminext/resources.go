@@ -21,7 +21,6 @@ func (c *call) namespace(given string) (string, error) {
 	return given, nil
 }
 
-// get answers with one resource.
 func (c *call) get(key resource.Key) (*reply, error) {
 	pre, err := parsePreconditions(c.r.Header)
 	if err != nil {
@@ -45,7 +44,6 @@ func (c *call) get(key resource.Key) (*reply, error) {
 	return rep, nil
 }
 
-// read finds one resource.
 func (c *call) read(key resource.Key) (record state.Record, err error) {
 	if err := c.rights.see(key); err != nil {
 		return record, err

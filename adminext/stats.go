@@ -28,7 +28,6 @@ const (
 	defaultFailures = 100
 )
 
-// statsQuery runs one kind of query.
 type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, error)
 
 // statistics returns the endpoint of a query that takes params, beside those that all take.

@@ -38,7 +38,6 @@ const (
 	defaultBackupKeep     = 7
 )
 
-// backupOptions validates the option backup.
 func (a *App) backupOptions() (backup.Options, error) {
 	b := a.Backup
 	if b == nil {
@@ -74,7 +73,6 @@ func checkBackupDir(dir string) error {
 	return nil
 }
 
-// unmarshalBackup reads the option backup.
 func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 	b := new(Backup)
 	if !d.AllArgs(&b.Dir) || b.Dir == "" {

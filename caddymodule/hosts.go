@@ -38,7 +38,6 @@ func parseHosts(texts []string) ([]resource.HostPattern, error) {
 	return patterns, errors.Join(errs...)
 }
 
-// unmarshalDefaultNamespace reads the option default_namespace.
 func (a *App) unmarshalDefaultNamespace(d *caddyfile.Dispenser) error {
 	var value string
 	if !d.AllArgs(&value) {

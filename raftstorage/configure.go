@@ -316,7 +316,6 @@ func (s *store) reviveOnce() bool {
 // maxRevivePause is the longest pause between two tries to start raft again.
 const maxRevivePause = 5 * time.Second
 
-// portOf is the port of a listen address.
 func portOf(listen string) string {
 	_, port, _ := net.SplitHostPort(listen) // checked before
 	return port

@@ -124,7 +124,6 @@ func (t *contacts) forgetFollowers() {
 	}
 }
 
-// forget forgets a server.
 func (t *contacts) forget(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

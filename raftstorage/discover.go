@@ -25,7 +25,6 @@ func CheckJoin(entry string) error {
 	return err
 }
 
-// joinEntry is one entry of the join list.
 type joinEntry struct {
 	scheme string // "", dns or srv
 	host   string

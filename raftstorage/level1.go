@@ -41,7 +41,6 @@ func (g storeLocks) KeepAlive(ctx context.Context, session string) error {
 	return g.s.rpc.callLeader(ctx, "keepalive", keepAliveRequest{session}, nil)
 }
 
-// keepAliveRequest is the body of that call.
 type keepAliveRequest struct {
 	Session string `json:"session"`
 }

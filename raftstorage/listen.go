@@ -8,7 +8,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// listen opens the port of a cluster.
 func (s *store) listen(c *Cluster) (*peer.Port, *peer.Credentials, error) {
 	cred := peer.NewCredentials(c.Name, string(s.id()))
 	if err := trust(cred, c); err != nil {

@@ -152,7 +152,6 @@ func (s *store) stopped() bool {
 	}
 }
 
-// until polls until cond holds.
 func until(ctx context.Context, cond func() bool) error {
 	for !cond() {
 		if !sleep(ctx, 10*time.Millisecond) {

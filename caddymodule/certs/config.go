@@ -99,5 +99,4 @@ func (c *Config) issuers(name string) string {
 // keyOf is one word for some issuers, in whatever order they are asked.
 func keyOf(issuers []string) string { return strings.Join(slices.Sorted(slices.Values(issuers)), ",") }
 
-// letsEncrypt stands for Let's Encrypt.
 var letsEncrypt = (&certmagic.ACMEIssuer{CA: certmagic.LetsEncryptProductionCA}).IssuerKey() //nolint:gochecknoglobals // it never changes

@@ -24,7 +24,6 @@ const (
 	exitInterrupted = 130 // by Ctrl+C
 )
 
-// testCommand runs the tests of modules.
 func testCommand() *cobra.Command {
 	var t tests
 	var envfiles []string

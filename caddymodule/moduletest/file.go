@@ -172,7 +172,6 @@ func unawaited(run *js.Run) error {
 	return errors.Join(errs...)
 }
 
-// close forgets everything.
 func (f *file) close() error {
 	clock.Reset()
 	err := f.end(func(*gateway) bool { return true })

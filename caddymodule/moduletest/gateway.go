@@ -183,7 +183,6 @@ func (g *gateway) resetLimits() {
 	}
 }
 
-// close forgets the gateway.
 func (g *gateway) close() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

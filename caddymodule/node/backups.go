@@ -11,7 +11,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// backupSource is the store for scheduled backups.
 type backupSource struct{ *raftstorage.Node }
 
 // Ready implements [backup.Source]. A node that gets no more changes would report fresh backups of old data.
@@ -31,7 +30,6 @@ func (s backupSource) Backup(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// backupMetrics describe the scheduled backups.
 type backupMetrics struct{ last, interval, size, failures *prometheus.Desc }
 
 func newBackupMetrics(d *descs) backupMetrics {

@@ -18,7 +18,6 @@ const candidateSubject = "candidate"
 // countsPause is how often they do so.
 const countsPause = time.Second
 
-// nodeCounts are what one node has counted.
 type nodeCounts struct {
 	Candidate string           `json:"candidate"` // its ID
 	Final     bool             `json:"final"`     // nothing more will come

@@ -13,7 +13,6 @@ import (
 // askTimeout is how long another node may take to report its health checks.
 const askTimeout = 2 * time.Second
 
-// healthQuery names a service.
 type healthQuery struct{ Namespace, Service string }
 
 // serveHealth responds to another node's healthQuery.

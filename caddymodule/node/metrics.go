@@ -39,14 +39,12 @@ type metrics struct {
 // descs describe metrics that are read from elsewhere when they are asked for.
 type descs []*prometheus.Desc
 
-// add describes one more.
 func (d *descs) add(name, help string, labels ...string) *prometheus.Desc {
 	desc := prometheus.NewDesc("dgate_"+name, help, labels, nil)
 	*d = append(*d, desc)
 	return desc
 }
 
-// newMetrics makes the metrics of n.
 func newMetrics(n *Node) *metrics {
 	m := &metrics{
 		node: n, registry: prometheus.NewPedanticRegistry(),

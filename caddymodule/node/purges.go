@@ -16,13 +16,11 @@ import (
 // while they run; their caches are empty when they start. A node that has missed more than the record has
 // removes all answers.
 
-// purgesKey is the record.
 func purgesKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "purges"} }
 
 // maxPurges is how many the record has.
 const maxPurges = 64
 
-// purge is one of them.
 type purge struct {
 	ID   string `json:"id"`
 	By   string `json:"by"` // the process that has done it already

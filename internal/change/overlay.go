@@ -56,7 +56,6 @@ func NewOverlay(ops []state.Op, began time.Time) (*Overlay, error) {
 	return o, nil
 }
 
-// collectionOf returns the collection of a document.
 func collectionOf(document resource.Key) resource.Key {
 	return resource.MustKind("collection").KeyOf(document.Namespace, document.Fields()["collection"])
 }

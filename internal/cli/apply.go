@@ -252,7 +252,6 @@ func (s *session) confirm(yes bool) error {
 	return errors.New("nothing was applied")
 }
 
-// isTerminal reports whether a standard stream is a terminal.
 func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))

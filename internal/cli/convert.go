@@ -74,7 +74,6 @@ func invalidJSON(p pair, data []byte) error {
 	return fmt.Errorf("error parsing values: invalid json for key '%s'%s: %w", p.key, place, err)
 }
 
-// fromText converts a word.
 func fromText(field *resource.Field, p pair, word string) (json.RawMessage, error) {
 	switch field.Type {
 	case "strings":

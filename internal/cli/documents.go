@@ -31,7 +31,6 @@ func (s *session) required(kind *resource.Kind, usually []string) []string {
 	return usually
 }
 
-// listDocuments lists one collection.
 func listDocuments(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
 	namespace, collection, err := in.collection()
 	if err != nil {
@@ -63,7 +62,6 @@ func (in *input) put(ctx context.Context, client *adminclient.Client, body []byt
 	return client.PutUntil(ctx, in.key(), old.word("expiresAt"), body, cond)
 }
 
-// deleteAll deletes the documents of one collection.
 func deleteAll(ctx context.Context, client *adminclient.Client, in *input) error {
 	if in.word("id") != "" {
 		return errors.New("input error: either an id or --all, not both")
@@ -75,7 +73,6 @@ func deleteAll(ctx context.Context, client *adminclient.Client, in *input) error
 	return client.DeleteDocuments(ctx, namespace, collection)
 }
 
-// collection names the collection that is meant.
 func (in *input) collection() (namespace, collection string, err error) {
 	values := in.keyValues()
 	if values[0] == everywhere {

@@ -88,7 +88,6 @@ func explained(a explain.Answer) string {
 	})
 }
 
-// stepName is what a step is called.
 func stepName(s explain.Step) string {
 	if s.Module != "" {
 		return "module " + s.Module

@@ -66,7 +66,6 @@ const exportAttempts = 3
 
 var errInconsistent = errors.New("resources are changing during the export; try again")
 
-// run writes the export.
 func (e *export) run(ctx context.Context, s *session, client *adminclient.Client, asJSON bool) error {
 	status := s.statusLine()
 	for attempt := 1; ; attempt++ {

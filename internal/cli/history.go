@@ -73,7 +73,6 @@ func completeKinds(_ *cobra.Command, args []string, _ string) ([]cobra.Completio
 	return resource.KindNames(), cobra.ShellCompDirectiveNoFileComp
 }
 
-// printHistory prints a line for each transaction.
 func (s *session) printHistory(all []resource.Transaction, limit int) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(s.stdout, "no changes")

@@ -158,7 +158,6 @@ func (in *input) keyValues() []string {
 	return values
 }
 
-// key names the resource.
 func (in *input) key() resource.Key { return in.kind.KeyOf(in.keyValues()...) }
 
 // object is the JSON of what was given, in the order of the fields.

@@ -10,7 +10,6 @@ import (
 	"text/tabwriter"
 )
 
-// member is one member of an object.
 type member struct {
 	name  string
 	value json.RawMessage

@@ -44,7 +44,6 @@ func turn(op adminclient.Operation) int {
 	return 2
 }
 
-// divider makes a division.
 type divider struct {
 	division
 	ops   []adminclient.Operation
@@ -107,7 +106,6 @@ func Batches(objs []resource.Object) ([][]resource.Object, error) {
 	return batches, err
 }
 
-// begin begins a part.
 func (d *divider) begin() {
 	d.parts, d.grounds = append(d.parts, nil), append(d.grounds, nil)
 	d.there, d.size = map[int]bool{}, 0

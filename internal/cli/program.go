@@ -213,7 +213,6 @@ func helpCommand(parent *cobra.Command) *cobra.Command {
 	}
 }
 
-// versionCommand is the command for --version.
 func (s *session) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the version and build commit",

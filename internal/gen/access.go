@@ -14,7 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// accessHead is the head of the generated table.
 const accessHead = "| token | requests |\n| --- | --- |\n"
 
 // access is the page about tokens with its table made anew.

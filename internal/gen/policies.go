@@ -80,7 +80,6 @@ These are the options of the [policies](../policies.md) in a resource's ` + "`us
 the options that your server supports. The [JSON configuration](config.md#httphandlersdgate_cors) lists those of the directives.
 `
 
-// policyPage is the reference of the policies.
 func policyPage() ([]byte, error) {
 	all, err := policies()
 	if err != nil {

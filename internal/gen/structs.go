@@ -47,7 +47,6 @@ func loadStructs(dirs ...string) (*structs, error) {
 	return s, nil
 }
 
-// load reads a package.
 func (s *structs) load(dir string) error {
 	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {

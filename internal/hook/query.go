@@ -27,7 +27,6 @@ func (s *Scope) pairs() *pairs {
 	return s.query
 }
 
-// setQuery replaces the whole query.
 func (s *Scope) setQuery(list []pair) {
 	p := s.pairs()
 	p.list = list

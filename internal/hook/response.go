@@ -21,7 +21,6 @@ type responseView frame
 
 var _ goja.DynamicObject = (*responseView)(nil)
 
-// response returns the response object.
 func (f *frame) response() *goja.Object {
 	if f.responseObj == nil {
 		f.responseObj = f.object((*responseView)(f))

@@ -103,7 +103,6 @@ func (v *upstreamView) Keys() []string {
 	return upstreamKeys
 }
 
-// setStatus changes the status line.
 func (up *upstream) setStatus(status int) {
 	up.resp.StatusCode = status
 	up.resp.Status = strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))

@@ -96,7 +96,6 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 	}
 }
 
-// newBigInt makes BigInt.
 func newBigInt(vm *VM) goja.Value {
 	original := vm.builtin("BigInt")
 	convert := native(original)

@@ -68,7 +68,6 @@ func (vm *VM) checkReceiver(fn, this goja.Value) {
 	}
 }
 
-// newProxy makes Proxy.
 func newProxy(vm *VM) goja.Value {
 	if err := vm.capPrototypes(); err != nil {
 		panic(err) // goja has changed

@@ -22,7 +22,6 @@ func (vm *VM) checkPattern(v goja.Value) {
 	}
 }
 
-// newRegExp makes RegExp.
 func newRegExp(vm *VM) goja.Value { return vm.useRegExp() }
 
 // useRegExp makes RegExp, which checks its patterns, when regular expressions are first

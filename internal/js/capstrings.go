@@ -40,7 +40,6 @@ func (vm *VM) repeat(call goja.FunctionCall) goja.Value {
 	return vm.repeated(s, int(count))
 }
 
-// repeated returns s, n times.
 func (vm *VM) repeated(s goja.String, n int) goja.String {
 	if text := s.String(); len(text) == s.Length() { // ASCII
 		return vm.rt.ToValue(strings.Repeat(text, n)).(goja.String)

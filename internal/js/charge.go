@@ -21,7 +21,6 @@ type clocks struct {
 	turned     bool          // whether each of them has had its turn since that was last so
 }
 
-// readClocks reads them.
 func (w *watchdog) readClocks() clocks {
 	wanted := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
 	metrics.Read(wanted)

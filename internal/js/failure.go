@@ -11,7 +11,6 @@ import (
 	"github.com/dop251/goja"
 )
 
-// fail ends the run with e.
 func (r *Run) fail(e *Error) *Run {
 	e.Module = cmp.Or(e.Module, r.vm.prog.entry)
 	e.Hook = r.hook
@@ -136,7 +135,6 @@ func contextKind(ctx context.Context) Kind {
 	return Cancelled
 }
 
-// contextError returns the error for a context of the call that is done.
 func (vm *VM) contextError(ctx context.Context) *Error {
 	e := contextError(ctx)
 	if e.Kind == Timeout && ctx == vm.own && vm.ctx.Err() == nil { // the limit is ours, not the caller's
@@ -147,7 +145,6 @@ func (vm *VM) contextError(ctx context.Context) *Error {
 
 func (vm *VM) tookLonger() string { return fmt.Sprintf("took longer than %s", vm.limits.Timeout) }
 
-// contextError returns the error for a context that is done.
 func contextError(ctx context.Context) *Error {
 	switch contextKind(ctx) {
 	case Busy:

@@ -100,7 +100,6 @@ var originalNames = sync.OnceValue(func() []string { return goja.New().GlobalObj
 func (g *globalNames) Delete(string) bool { return true }
 func (g *globalNames) Keys() []string     { return nil }
 
-// installGlobals prepares the global scope.
 func (vm *VM) installGlobals() error {
 	original := vm.rt.GlobalObject()
 	vm.original = original
@@ -151,7 +150,6 @@ func newProcess(vm *VM) goja.Value {
 	return p
 }
 
-// newQueueMicrotask makes queueMicrotask.
 func newQueueMicrotask(vm *VM) goja.Value {
 	return vm.Func("queueMicrotask", 1, func(call goja.FunctionCall) goja.Value {
 		fn, ok := goja.AssertFunction(call.Argument(0))

@@ -31,7 +31,6 @@ func readHeapSize() heapSize {
 // size returns the last reading.
 func (h *heapReader) size() heapSize { return heapSize{h.objects, h.baseline()} }
 
-// read takes a new reading.
 func (h *heapReader) read() {
 	if h.samples[0].Name == "" {
 		h.samples[0].Name = "/memory/classes/heap/objects:bytes"

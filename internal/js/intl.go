@@ -35,7 +35,6 @@ var readLocales = sync.OnceValue(func() localeData {
 	return d
 })
 
-// newIntl makes Intl.
 func newIntl(vm *VM) goja.Value {
 	d := readLocales()
 	host := vm.rt.NewObject()

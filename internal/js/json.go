@@ -85,7 +85,6 @@ type jsonParser struct {
 	items      []any // elements of the arrays that are being parsed, innermost last
 }
 
-// whole parses the whole text.
 func (p *jsonParser) whole() goja.Value {
 	p.space()
 	v := p.value()

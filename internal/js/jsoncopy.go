@@ -22,7 +22,6 @@ func (w *jsonWriter) untouched(n *lazyJSON) bool {
 	return true
 }
 
-// lazyElements writes the elements of a lazy array.
 func (w *jsonWriter) lazyElements(n *lazyJSON) {
 	n.open()
 	w.reserve(n.span.size - n.dropped)
@@ -38,7 +37,6 @@ func (w *jsonWriter) lazyElements(n *lazyJSON) {
 	w.buf = append(w.buf, ']')
 }
 
-// lazyMembers writes the members of a lazy object.
 func (w *jsonWriter) lazyMembers(n *lazyJSON) {
 	n.open()
 	w.reserve(n.span.size - n.dropped)

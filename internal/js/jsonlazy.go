@@ -88,7 +88,6 @@ func (n *lazyJSON) index() {
 	}
 }
 
-// length is that of an array.
 func (n *lazyJSON) length() int {
 	if n.values == nil {
 		return n.span.count
@@ -127,7 +126,6 @@ func (n *lazyJSON) position(i int) int {
 	return 0
 }
 
-// value returns the value of an entry.
 func (n *lazyJSON) value(i int) goja.Value {
 	if n.values[i] == nil {
 		n.vm.jsonWork(n.src.free, func() {

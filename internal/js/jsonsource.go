@@ -88,7 +88,6 @@ func (s *jsonSource) valueEnd(pos int) int {
 	}
 }
 
-// jsonMember is a member of an object in the input.
 type jsonMember struct {
 	key string // in the form that fromWide takes; may be a slice of the text
 	pos uint32 // of the value
@@ -171,7 +170,6 @@ func arrayIndex(key string) int64 {
 	return n
 }
 
-// compareIndexes compares keys that are array indexes.
 func compareIndexes(a, b string) int {
 	return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }

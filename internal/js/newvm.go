@@ -180,7 +180,6 @@ func (b *bundleArg) data(r *Run) (data []byte) {
 	return data
 }
 
-// hook finds one hook.
 func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 	for _, name := range append([]string{h.name}, h.aliases...) {
 		if v, this := b.find(name); v != nil {

@@ -108,7 +108,6 @@ func (vm *VM) arrayToLocaleString(proto *goja.Object, name string) error {
 	return vm.limitDepth(proto, name, vm.checkElements)
 }
 
-// addFromAsync adds Array.fromAsync.
 func (vm *VM) addFromAsync(class *goja.Object, name string) error {
 	return vm.method(class, name, 1, arrayPolyfill.method(vm, name))
 }

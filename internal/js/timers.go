@@ -55,7 +55,6 @@ func (t *timers) clear(id int64) {
 	}
 }
 
-// due reports whether a timer is.
 func (t *timers) due() bool {
 	return len(t.list) > 0 && !t.list[0].due.After(time.Now())
 }
@@ -111,7 +110,6 @@ func (vm *VM) uncaught(err error, msg string) {
 	vm.log.Error(msg, zap.String("hook", vm.run.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 }
 
-// complete runs a completion.
 func (vm *VM) complete(fn func()) {
 	if !vm.admit() {
 		vm.run.fail(vm.contextError(vm.own))
@@ -155,7 +153,6 @@ func newTimer(name string, delay, repeat bool) func(*VM) goja.Value {
 	}
 }
 
-// newClearTimer returns a function that removes timers.
 func newClearTimer(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {

@@ -41,7 +41,6 @@ type watchdog struct {
 
 func newWatchdog() *watchdog { return new(watchdog) }
 
-// add registers a slot.
 func (w *watchdog) add(s *slot) {
 	s.dog = w
 	w.mu.Lock()
@@ -49,7 +48,6 @@ func (w *watchdog) add(s *slot) {
 	w.mu.Unlock()
 }
 
-// remove forgets a slot.
 func (w *watchdog) remove(s *slot) {
 	w.mu.Lock()
 	if i := slices.Index(w.slots, s); i >= 0 {

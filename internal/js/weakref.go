@@ -34,7 +34,6 @@ func (vm *VM) letGo() {
 	vm.held = nil
 }
 
-// newWeakRef makes WeakRef.
 func newWeakRef(vm *VM) goja.Value {
 	class := vm.rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
 		target, ok := call.Argument(0).(*goja.Object)
@@ -69,7 +68,6 @@ func newWeakRef(vm *VM) goja.Value {
 	return class
 }
 
-// newFinalizationRegistry makes FinalizationRegistry.
 func newFinalizationRegistry(vm *VM) goja.Value {
 	return vm.scripted("finalization.js", goja.Undefined())
 }

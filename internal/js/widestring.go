@@ -77,7 +77,6 @@ func eachCharacter(s goja.String, f func(c rune, half bool)) {
 	}
 }
 
-// fromWide makes a string of a wide one.
 func (vm *VM) fromWide(text string) goja.String {
 	if !hasHalf(text) {
 		return vm.rt.ToValue(text).(goja.String)
@@ -128,7 +127,6 @@ var propertiesProgram = sync.OnceValue(func() *goja.Program {
 ])`, false)
 })
 
-// propertiesKey is the key of properties in VM.Value.
 type propertiesKey struct{}
 
 // properties returns those of this VM, made on first use.
@@ -144,7 +142,6 @@ func (vm *VM) properties() properties {
 	}).(properties)
 }
 
-// getWide returns a property under a wide key.
 func (vm *VM) getWide(o *goja.Object, key string) goja.Value {
 	if hasHalf(key) {
 		return must(vm.properties().get(goja.Undefined(), o, vm.fromWide(key)))
@@ -162,7 +159,6 @@ func (vm *VM) defineWide(o *goja.Object, key string, v goja.Value) {
 	_ = o.DefineDataProperty(key, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE)
 }
 
-// deleteWide deletes a property.
 func (vm *VM) deleteWide(o *goja.Object, key string) {
 	if hasHalf(key) {
 		must(vm.properties().remove(goja.Undefined(), o, vm.fromWide(key)))

@@ -86,7 +86,6 @@ func (p public) find(_ context.Context, _, _ string, fits func(any) bool) (any, 
 	return only(p.key, fits), nil
 }
 
-// curveAlgorithm returns the algorithm for the curve of a key.
 func curveAlgorithm(key *ecdsa.PublicKey) jose.SignatureAlgorithm {
 	switch key.Curve.Params().BitSize {
 	case 384:

@@ -13,7 +13,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// payloadFile is the source file of a module.
 type payloadFile struct {
 	module *resource.Module
 	path   string

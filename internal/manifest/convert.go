@@ -132,7 +132,6 @@ func shown(name string) string {
 	return name
 }
 
-// json converts a value.
 func (c *converter) json(node *yaml.Node) (json.RawMessage, error) {
 	leave := c.enter(&node)
 	defer leave()

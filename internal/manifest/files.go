@@ -14,7 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// file is a file to read.
 type file struct {
 	name   string
 	chosen bool // by a directory, and not by its name or a pattern

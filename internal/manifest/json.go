@@ -7,7 +7,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// member is one member of a JSON object.
 type member struct {
 	name  string
 	value json.RawMessage
@@ -21,7 +20,6 @@ func memberOf(members []member, name string) *member {
 	return nil
 }
 
-// without removes a member.
 func without(members []member, name string) []member {
 	return slices.DeleteFunc(members, func(m member) bool { return m.name == name })
 }

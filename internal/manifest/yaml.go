@@ -34,7 +34,6 @@ func treeOf(data json.RawMessage, line int) (*yaml.Node, error) {
 	return t.node()
 }
 
-// node reads one value.
 func (t *tree) node() (*yaml.Node, error) {
 	before := t.dec.InputOffset()
 	token, err := t.dec.Token()

@@ -63,7 +63,6 @@ func dependsOnCandidate(view *change.View, id keyID, live *Consumer) bool {
 	return view.Use(keys...)
 }
 
-// readKey reads the key with a hash.
 func readKey(r *state.Reader, view *change.View, id keyID) (*resource.APIKey, error) {
 	hash := hex.EncodeToString(id.hash[:])
 	rec, ok, err := r.Claimant("key", id.namespace, hash)

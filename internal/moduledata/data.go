@@ -44,7 +44,6 @@ func (d *Data) view(ctx context.Context, fn func(reader) error) error {
 	return db.View(func(r *state.Reader) error { return fn(reader{r, db, change.ViewOf(ctx), rehearsal.Of(ctx)}) })
 }
 
-// decode reads the resource in a record.
 func decode[T resource.Object](rec state.Record) (obj T, err error) {
 	found, err := rec.Object()
 	if err != nil {
@@ -53,7 +52,6 @@ func decode[T resource.Object](rec state.Record) (obj T, err error) {
 	return found.(T), nil
 }
 
-// remove removes a resource.
 func (d *Data) remove(ctx context.Context, key resource.Key, cond state.Condition) error {
 	w, err := d.writer(ctx)
 	if err != nil {

@@ -25,7 +25,6 @@ const (
 // maxMessage is about how long a message gets.
 const maxMessage = 1 << 20
 
-// header is the beginning of a message.
 type header struct {
 	kind kind
 	node uint64

@@ -150,7 +150,6 @@ func unusable(leaf *x509.Certificate) string {
 	return ""
 }
 
-// readKey finds the private key.
 func (d *Domain) readKey() error {
 	blocks, err := decodePEM("key", d.PrivateKey, maxKey)
 	if err != nil {

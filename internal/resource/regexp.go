@@ -25,7 +25,6 @@ type boundedRegexp struct {
 	size int // in instructions
 }
 
-// compileRegexp compiles a regular expression.
 func compileRegexp(pattern string) (*boundedRegexp, error) {
 	return compileSpending(pattern, func(int) {})
 }

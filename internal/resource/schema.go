@@ -206,7 +206,6 @@ func (s *schema) check(data json.RawMessage) (err error) {
 	return dataMistakes(doc, s.compiled.Validate(doc))
 }
 
-// noLoader loads nothing.
 type noLoader struct{}
 
 var errNotLoaded = errors.New("external schemas are not loaded")

@@ -232,7 +232,6 @@ func (b *batch) entry(e Entry, outcome *Outcome) error {
 	return b.command(e.Index, &env.command, outcome)
 }
 
-// command applies one command.
 func (b *batch) command(index uint64, cmd *Command, outcome *Outcome) error {
 	before, err := remembered(b.tx, cmd.ID, cmd.written())
 	if err != nil {

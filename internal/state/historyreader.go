@@ -59,7 +59,6 @@ func (r *Reader) Content(key resource.Key, content Content) (Record, bool, error
 	return Record{Key: key, Data: now.Data}, found && ContentOf(now.Data) == content, err
 }
 
-// verifyHistory finds damage in it.
 func verifyHistory(tx *bolt.Tx) error {
 	for _, name := range [...][]byte{bucketHistory, bucketContents} {
 		bucket := tx.Bucket(name)

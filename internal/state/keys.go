@@ -71,12 +71,10 @@ func refPrefix(target resource.Key) []byte {
 	return join(target.Kind, target.Namespace, target.Name, "")
 }
 
-// refKey is the key of one reference.
 func refKey(target, source resource.Key) []byte {
 	return join(target.Kind, target.Namespace, target.Name, source.Kind, source.Namespace, source.Name)
 }
 
-// claimKey is the key of a claim of a resource.
 func claimKey(k resource.Key, token string) []byte { return join(k.Kind, k.Namespace, token) }
 
 func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }

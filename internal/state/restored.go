@@ -25,7 +25,6 @@ type Restored struct {
 	Version uint64 `json:"-"`
 }
 
-// restoredKey is where it is stored.
 func restoredKey() resource.Key { return resource.Key{Kind: Setting, Name: "restored"} }
 
 // LastRestore describes the backup that was restored last; false if there was none.

@@ -26,7 +26,6 @@ type unknownError struct{ what string }
 
 func (e *unknownError) Error() string { return e.what }
 
-// unknownf makes an unknownError.
 func unknownf(format string, args ...any) error { return &unknownError{fmt.Sprintf(format, args...)} }
 
 // field is one decoded field: num holds varint and fixed values, data those with a length.

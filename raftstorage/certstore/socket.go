@@ -57,7 +57,6 @@ func listen(dir string) (l net.Listener, err error) {
 	return l, nil
 }
 
-// dial connects to the socket.
 func dial(dir string) (c net.Conn, err error) {
 	err = atSocket(dir, func(path string) error {
 		c, err = net.Dial("unix", path) //nolint:noctx // it does not wait

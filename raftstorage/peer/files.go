@@ -146,7 +146,6 @@ func (f Files) Read() (authorities []*x509.Certificate, own tls.Certificate, err
 	return authorities, own, nil
 }
 
-// readPEM reads the blocks of a file.
 func readPEM(path string) ([]*pem.Block, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {

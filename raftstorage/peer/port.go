@@ -187,7 +187,6 @@ func (p *Port) recheck(t *trust) {
 	})
 }
 
-// closeConns closes the connections that are meant.
 func (p *Port) closeConns(meant func(*conn) bool) {
 	p.mu.Lock()
 	var conns []*conn

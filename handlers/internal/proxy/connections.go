@@ -48,7 +48,6 @@ type connPool struct {
 	fallback *reverseproxy.HTTPTransport
 }
 
-// close closes the idle connections.
 func (c *connPool) close() {
 	c.Close()
 	c.fallback.Transport.CloseIdleConnections()
@@ -98,7 +97,6 @@ func (t *transports) renew(key upstream.TransportKey, old *connPool, cancel cont
 	})
 }
 
-// close closes the idle connections of all pools.
 func (t *transports) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -191,7 +191,6 @@ func (selectFirst) Select(pool reverseproxy.UpstreamPool, _ *http.Request, _ htt
 	return pool[0]
 }
 
-// matchNone matches no request.
 type matchNone struct{}
 
 // MatchWithError implements [caddyhttp.RequestMatcherWithError].

@@ -27,7 +27,6 @@ type ref struct {
 	responded bool
 }
 
-// refKey is the context key of a request's ref.
 type refKey struct{}
 
 // acquire counts a new request.

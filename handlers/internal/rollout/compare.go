@@ -138,7 +138,6 @@ func differs(d candidate.Difference) bool {
 	return d.Route != d.NewRoute || d.Status != d.NewStatus || d.Upstream != d.NewUpstream || d.Parts != "" || d.Error != ""
 }
 
-// errorPosition returns the source position of a script error.
 func errorPosition(e *js.Error) string {
 	if e.File == "" || e.Line == 0 {
 		return cmp.Or(e.File, e.Module)

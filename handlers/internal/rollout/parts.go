@@ -59,7 +59,6 @@ func effectParts(effects []rehearsal.Effect) (parts, error) {
 	return p, nil
 }
 
-// responseRecorder records the response of a replay.
 type responseRecorder struct {
 	httpwriter.Recorder
 	hash hash.Hash // of the body

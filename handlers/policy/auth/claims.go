@@ -24,7 +24,6 @@ func checkHeaders(headers map[string]string) error {
 	return nil
 }
 
-// checkClaimHeaders validates the option headers.
 func checkClaimHeaders(headers map[string]string) error {
 	for header, claim := range headers {
 		if slices.Contains([]string{"sub", "email", "name", "preferred_username", "scope"}, header) && strings.HasPrefix(strings.ToLower(claim), "x-") {

@@ -155,7 +155,6 @@ func (c cookies) session(r *http.Request) *session {
 	return s
 }
 
-// setSession stores a session in the browser.
 func (c cookies) setSession(w http.ResponseWriter, r *http.Request, s *session) error {
 	text := c.box.seal("session", s)
 	if most := maxCookies * maxCookie; len(text) > most {
@@ -165,7 +164,6 @@ func (c cookies) setSession(w http.ResponseWriter, r *http.Request, s *session) 
 	return nil
 }
 
-// endSession deletes the session cookies.
 func (c cookies) endSession(w http.ResponseWriter, r *http.Request) { c.setParts(w, r, "") }
 
 func (c cookies) setParts(w http.ResponseWriter, r *http.Request, text string) {

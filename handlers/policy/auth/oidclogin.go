@@ -233,7 +233,6 @@ func firstForwarded(r *http.Request, header string) string {
 	return strings.TrimSpace(first)
 }
 
-// constantTimeEqual compares two strings in constant time.
 func constantTimeEqual(a, b string) bool {
 	return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1
 }

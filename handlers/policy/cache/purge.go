@@ -26,7 +26,6 @@ type purge struct {
 	Tags       []string `json:"tags,omitempty"`       // in place of host and path
 }
 
-// matches reports whether the purge removes an entry.
 func (p *purge) matches(k slot, e *entry) bool {
 	switch {
 	case k.namespace != p.Namespace:

@@ -157,7 +157,6 @@ func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	return next.ServeHTTP(a, r)
 }
 
-// preflight sets the headers of a preflight response.
 func (c *CORS) preflight(response, request http.Header, origin string) {
 	response["Vary"] = append(response["Vary"], "Origin, Access-Control-Request-Method, Access-Control-Request-Headers")
 	if !c.allows(origin) {

@@ -25,7 +25,6 @@ func tokens(size int) int { return (size + 3) / 4 }
 // take far fewer tokens than their size suggests.
 const maxEncoded = 8 << 10
 
-// estimator estimates the tokens of a body.
 type estimator struct{ size, run int }
 
 // add takes in a part, and returns the estimate so far.

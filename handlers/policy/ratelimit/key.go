@@ -45,7 +45,6 @@ const userID = "http.auth.user.id"
 
 var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.host"}
 
-// client returns the client of a request.
 func (l *RateLimit) client(r *http.Request, repl *caddy.Replacer) client {
 	if l.countsUsers() {
 		if user, _ := repl.GetString(userID); user != "" {

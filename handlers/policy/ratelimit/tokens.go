@@ -25,7 +25,6 @@ func (l *RateLimit) peekMode() ratelimit.Mode {
 	return ratelimit.Peek
 }
 
-// checkCount validates the option count.
 func (l *RateLimit) checkCount() error {
 	switch {
 	case l.Count == "" || l.Count == "requests":

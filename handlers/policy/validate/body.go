@@ -26,7 +26,6 @@ func isJSON(media string) bool {
 	return strings.HasSuffix(media, "/json") || strings.HasSuffix(media, "+json")
 }
 
-// provisionContent compiles the option content.
 func (v *Validate) provisionContent() (err error) {
 	v.content = make(map[string]*partSchema, len(v.Content))
 	for _, key := range slices.Sorted(maps.Keys(v.Content)) {

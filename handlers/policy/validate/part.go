@@ -11,7 +11,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// partSchema is the schema of a part of requests.
 type partSchema struct {
 	part       string
 	schema     *resource.RequestSchema

@@ -261,7 +261,6 @@ func (c *Client) request(ctx context.Context, call Call, target *url.URL, body i
 	return req, nil
 }
 
-// authorize adds the credentials.
 func (c *Client) authorize(req *http.Request) {
 	switch {
 	case c.options.Token != "":

@@ -160,7 +160,6 @@ func (c *Client) envelope(ctx context.Context, call Call) (body envelope, answer
 	return body, answer, nil
 }
 
-// itemPath is where one resource is.
 func itemPath(key resource.Key) ([]string, error) {
 	kind, ok := resource.ByName(key.Kind)
 	if !ok {

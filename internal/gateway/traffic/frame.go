@@ -22,7 +22,6 @@ const frameOverhead = 80
 
 func (f frame) size() int { return cap(f.Data) + frameOverhead }
 
-// reader reads the records of a frame.
 type reader struct {
 	rest    []byte
 	id      uint32

@@ -124,7 +124,6 @@ func arrive(r *http.Request) *arrival {
 	}
 }
 
-// serve runs the handler.
 func (a *arrival) serve(handler func() error) {
 	err := io.ErrUnexpectedEOF // if it panics, as the reverse proxy does when a body breaks off
 	defer func() {

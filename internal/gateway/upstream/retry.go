@@ -109,7 +109,6 @@ type failedReader struct{ err error }
 // Read implements [io.Reader].
 func (r failedReader) Read([]byte) (int, error) { return 0, r.err }
 
-// retriesOn reports whether a response has a status of retryOn.
 func (x *Exchange) retriesOn(res *http.Response) bool {
 	return x.retry != nil && slices.Contains(x.Service.Resource.RetryOn, res.StatusCode)
 }

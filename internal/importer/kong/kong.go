@@ -95,7 +95,6 @@ func (r *Result) Incomplete() (n int) {
 	return n
 }
 
-// converter holds the state of one conversion.
 type converter struct {
 	Options
 	*Result

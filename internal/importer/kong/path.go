@@ -13,7 +13,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// pathRule is one path of a Kong route.
 type pathRule struct {
 	literal string // what every matching path begins with
 	pattern string

@@ -35,7 +35,6 @@ func isJSON(media string) bool {
 
 func isForm(media string) bool { return media == urlEncoded || media == multipartForm }
 
-// addBody adds the checks for a request body.
 func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 	required := body.Required
 	for _, key := range slices.Sorted(maps.Keys(body.Content)) {

@@ -52,7 +52,6 @@ var methods = []string{"get", "head", "post", "put", "patch", "delete", "options
 // besideMethods are the other fields of a path.
 var besideMethods = []string{"$ref", "summary", "description", "servers", "parameters"}
 
-// reader reads a description.
 type reader struct {
 	options  Options
 	swagger  bool     // version 2.0
@@ -157,7 +156,6 @@ func (r *reader) server() (base string) {
 	return strings.TrimSuffix("/"+strings.Trim(base, "/"), "/")
 }
 
-// path makes the routes of a path item.
 func (r *reader) path(template, path string, n node) {
 	item := r.follow(n, false)
 	// Fields beside $ref take precedence.
@@ -195,7 +193,6 @@ func (r *reader) path(template, path string, n node) {
 	}
 }
 
-// route makes the route of an operation.
 func (r *reader) route(place, template, method, name string, op *openapi3.Operation) {
 	route := &resource.Route{
 		Name: r.names.unique(name), Namespace: r.options.Namespace, Service: r.found.Service.Name, Methods: []string{strings.ToUpper(method)},

@@ -43,7 +43,6 @@ type bundler struct {
 	unresolved map[importSite]string
 }
 
-// bundleOutput is esbuild's output.
 type bundleOutput struct {
 	code   []byte
 	srcMap []byte
@@ -96,7 +95,6 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 // topLevelAwait is the prefix of esbuild's error for an unsupported top-level await.
 const topLevelAwait = "Top-level await"
 
-// options returns the esbuild options.
 func (b *bundler) options() api.BuildOptions {
 	format, banner, footer := api.FormatIIFE, "(function("+runtimeParam+"){", "})"
 	if b.async { // only the ES module format allows await; the wrapper imitates the IIFE format

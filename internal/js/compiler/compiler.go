@@ -93,7 +93,6 @@ func (b *bundler) compile() (*Script, error) {
 	return nil, err
 }
 
-// mayHaveJSX reports whether a source may have JSX.
 func (b *bundler) mayHaveJSX() bool {
 	for _, s := range b.byName {
 		if closingTag.Match(s.Code) {

@@ -123,7 +123,6 @@ func (r *branch) step(src *Source, p previousToken) error {
 	return nil
 }
 
-// count counts one token.
 func (r *branch) count(p previousToken) {
 	f := r.top()
 	switch r.tok {
@@ -186,7 +185,6 @@ func (r *branch) open(p previousToken) {
 	r.frames = append(r.frames, frame{sequence: sequence})
 }
 
-// closeBracket counts a closing bracket.
 func (r *branch) closeBracket() {
 	if len(r.frames) == 1 {
 		return
@@ -217,7 +215,6 @@ func (r *branch) op(f *frame) {
 	r.deep++
 }
 
-// endExpression forgets the current expression.
 func (r *branch) endExpression(f *frame) {
 	r.deep -= f.ops + f.arrows
 	r.squares += f.ops * f.ops
@@ -225,7 +222,6 @@ func (r *branch) endExpression(f *frame) {
 	f.ops, f.arrows, f.ternary, f.labelled = 0, 0, 0, false
 }
 
-// endStatement forgets the current statement.
 func (r *branch) endStatement(f *frame) {
 	r.endExpression(f)
 	r.squares += f.commas * f.commas

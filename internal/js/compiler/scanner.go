@@ -65,7 +65,6 @@ type scanner struct {
 	fork *scanner // where a slash may be either: the scanner that takes it the other way
 }
 
-// clone returns an independent copy.
 func (s *scanner) clone() *scanner {
 	c := *s
 	c.control = append([]bool(nil), s.control...)
@@ -74,7 +73,6 @@ func (s *scanner) clone() *scanner {
 	return &c
 }
 
-// next reads a token.
 func (s *scanner) next() token {
 	s.fork, s.regex, s.text = nil, false, ""
 	s.space()

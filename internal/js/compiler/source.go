@@ -53,7 +53,6 @@ func (s Source) File() string {
 	return s.Name + ".ts"
 }
 
-// isJSON reports whether the source is a JSON module.
 func (s Source) isJSON() bool { return strings.EqualFold(path.Ext(s.Name), ".json") }
 
 // sourceExt returns the extension of name if it is one of a script.

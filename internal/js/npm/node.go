@@ -15,7 +15,6 @@ var BuiltIn = []string{
 	"assert", "async_hooks", "buffer", "console", "crypto", "events", "path", "querystring", "stream/web", "string_decoder", "url", "util",
 }
 
-// nodeModules are all modules of Node.js.
 var nodeModules = []string{
 	"assert", "assert/strict", "async_hooks", "buffer", "child_process", "cluster", "console", "constants", "crypto",
 	"dgram", "diagnostics_channel", "dns", "dns/promises", "domain", "events", "fs", "fs/promises", "http", "http2",

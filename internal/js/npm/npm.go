@@ -87,7 +87,6 @@ func (f File) includes() bool {
 	return f.importsAny(func(path string) bool { return !builtIn(path) && !f.isModule(path) })
 }
 
-// importsAny reports whether match accepts one of the file's import paths.
 func (f File) importsAny(match func(path string) bool) bool {
 	return slices.ContainsFunc(imports.FindAllSubmatch(f.Code, -1), func(m [][]byte) bool { return match(string(m[1])) })
 }

@@ -41,7 +41,6 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 	return b.resolveBare(build, args)
 }
 
-// resolveInPackage resolves an import of an installed package.
 func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	importer := packageOf(args.Importer)
 	instead, never := alternatives[importer]

@@ -16,7 +16,6 @@ type set struct {
 	ranged  bool // it is a range
 }
 
-// anyCharacter is an expression for any character.
 const anyCharacter = `[\s\S]`
 
 // String returns the set as an expression.
@@ -60,7 +59,6 @@ func (s *set) add(t *set) {
 	s.words = append(s.words, t.words...)
 }
 
-// class translates a class.
 func (t *translator) class() error {
 	if !t.sets {
 		return t.plainClass()

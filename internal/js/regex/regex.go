@@ -173,7 +173,6 @@ func validModifiers(s string) bool {
 	return s != "-"
 }
 
-// countNames finds the names of groups.
 func (t *translator) countNames() {
 	t.names = map[string]int{}
 	class := false

@@ -100,7 +100,6 @@ type doubt struct {
 	since time.Time
 }
 
-// sessionData is what is stored of a session.
 type sessionData struct {
 	Server string `json:"server"`
 	// Beat makes the record another one each time that it is written.

@@ -127,5 +127,4 @@ func (c *introduced) readID(limit byte) (string, error) {
 	return string(id), err
 }
 
-// maxServerID bounds the id of a server.
 const maxServerID = 128

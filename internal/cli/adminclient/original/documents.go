@@ -12,7 +12,6 @@ import (
 // pageSize is how many documents are asked for at once.
 const pageSize = 500
 
-// documents reads the documents of a collection.
 func (r *reader) documents(ctx context.Context, collection resource.Key) error {
 	kind := resource.MustKind("document")
 	list, err := r.server.documents(ctx, collection, swapped)

@@ -75,7 +75,6 @@ func rank(obj resource.Object) int {
 	return slices.Index(resource.All, resource.MustKind(obj.Key().Kind))
 }
 
-// reader reads one server.
 type reader struct {
 	server Server
 	found  *Found
@@ -85,7 +84,6 @@ func (r *reader) unread(key resource.Key, format string, args ...any) {
 	r.found.Unread = append(r.found.Unread, Unread{key, fmt.Sprintf(format, args...)})
 }
 
-// namespace reads what is in a namespace.
 func (r *reader) namespace(ctx context.Context, namespace string) error {
 	for _, kind := range resource.All {
 		if kind.Scope != resource.InNamespace {
@@ -177,7 +175,6 @@ func (r *reader) refused(key resource.Key, what string, err error) error {
 	return err
 }
 
-// list reads the resources of a kind.
 func (s Server) list(ctx context.Context, kind *resource.Kind, query url.Values) ([]json.RawMessage, error) {
 	var body struct{ Data []json.RawMessage }
 	err := s.get(ctx, []string{kind.Name}, query, &body)

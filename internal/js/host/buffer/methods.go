@@ -11,7 +11,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// methods are those of Buffers.
 var methods = func() map[string]native.Method[*class] {
 	all := map[string]native.Method[*class]{
 		"toString":       {Arity: 3, Call: (*class).toString},

@@ -134,7 +134,6 @@ type decoder struct {
 
 var _ goja.DynamicObject = (*decoder)(nil)
 
-// newTextDecoder makes the class TextDecoder.
 func newTextDecoder(vm *js.VM) any {
 	rt := vm.Runtime()
 	var class *goja.Object

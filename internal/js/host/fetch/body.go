@@ -205,7 +205,6 @@ func (b *body) all(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.Valu
 	return settled(vm, b.data, convert)
 }
 
-// rejected is a promise that is rejected with v.
 func rejected(vm *js.VM, v goja.Value) goja.Value {
 	promise, _, reject := vm.NewPromise()
 	reject(v)

@@ -27,7 +27,6 @@ func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
 	return v.obj
 }
 
-// headers returns the class.
 func (c *cache) headers() *native.Made {
 	if c.class == nil {
 		class := native.Class[*cache]{

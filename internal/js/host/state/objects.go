@@ -10,7 +10,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// documentObject is a document as scripts see it.
 func documentObject(vm *js.VM, doc *resource.Document) goja.Value {
 	b := builder{vm, vm.Runtime().NewObject()}
 	b.set("id", doc.ID)
@@ -24,7 +23,6 @@ func documentObject(vm *js.VM, doc *resource.Document) goja.Value {
 	return b.obj
 }
 
-// collectionObject is a collection as scripts see it.
 func collectionObject(vm *js.VM, c *resource.Collection) goja.Value {
 	b := builder{vm, vm.Runtime().NewObject()}
 	b.set("name", c.Name)

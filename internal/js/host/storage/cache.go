@@ -27,7 +27,6 @@ type Cache struct {
 	live    *Cache // set if this one is only for replays
 }
 
-// key names an entry.
 type key struct{ namespace, id string }
 
 // entry is what is kept under a key. The value is not changed any more.

@@ -15,7 +15,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 )
 
-// exportKey is exportKey(format, key).
 func exportKey(vm *js.VM, args []goja.Value) job {
 	format := formatOf(vm, "exportKey", args[0])
 	k := keyOf(vm, "exportKey", args[1])

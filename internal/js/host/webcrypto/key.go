@@ -141,7 +141,6 @@ func (k *key) Get(name string) goja.Value {
 	return v
 }
 
-// algorithm is the property algorithm.
 func (k *key) algorithm(vm *js.VM) goja.Value {
 	rt := vm.Runtime()
 	obj := rt.NewObject()

@@ -33,7 +33,6 @@ type scheme struct {
 	with   string // what else decrypting needs, for its message
 }
 
-// aes tells whether the scheme is one of AES.
 func (s *scheme) aes() bool { return strings.HasPrefix(s.name, "AES-") }
 
 var (

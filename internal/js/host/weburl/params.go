@@ -90,7 +90,6 @@ func (c *classes) paramsClass() *goja.Object {
 	return class
 }
 
-// newParams makes an object of the class.
 func (c *classes) newParams(p *params) *goja.Object {
 	proto, _ := c.paramsClass().Get("prototype").(*goja.Object)
 	return c.vm.NewInstance(p, proto)
