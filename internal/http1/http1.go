@@ -48,8 +48,8 @@ func New(settings *http.Transport, others http.RoundTripper) *Transport {
 		t.tls = tlsConfig(settings)
 	}
 	for _, i := range []*idle{&t.idle, &t.secure} {
-		i.most, i.limit, i.conns = settings.MaxIdleConnsPerHost, settings.IdleConnTimeout, map[string][]*conn{}
-		i.most = cmp.Or(i.most, http.DefaultMaxIdleConnsPerHost)
+		i.limit, i.conns = settings.IdleConnTimeout, map[string][]*conn{}
+		i.most = cmp.Or(settings.MaxIdleConnsPerHost, http.DefaultMaxIdleConnsPerHost)
 	}
 	t.readers.New = func() any { return bufio.NewReaderSize(nil, sizeOr(settings.ReadBufferSize, 4<<10)) }
 	t.requests.New = func() any { return new(bytes.Buffer) }

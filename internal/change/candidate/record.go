@@ -97,8 +97,7 @@ func (r *Record) Takes(client string) bool {
 	if r.Mode != Canary {
 		return false
 	}
-	seed := r.Seed
-	seed = cmp.Or(seed, r.ID)
+	seed := cmp.Or(r.Seed, r.ID)
 	sum := sha256.Sum256([]byte(seed + " " + client))
 	return float64(binary.BigEndian.Uint64(sum[:])>>11)/(1<<53) < r.Share
 }

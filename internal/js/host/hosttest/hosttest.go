@@ -2,7 +2,6 @@
 package hosttest
 
 import (
-	"cmp"
 	"encoding/json"
 	"testing"
 	"time"
@@ -57,7 +56,9 @@ func (h Host) Run(t *testing.T, cases map[string]Case) {
 // limits are those of the host, with more time than scripts have by default: machines that run tests
 // are slow.
 func (h Host) limits() js.Limits {
-	h.Limits.CPU = cmp.Or(h.Limits.CPU, 2 * time.Second)
+	if h.Limits.CPU == 0 {
+		h.Limits.CPU = 2 * time.Second
+	}
 	return h.Limits
 }
 

@@ -114,8 +114,7 @@ func agreement(p params, k *key, n int) job {
 		if err != nil {
 			return derived(nil, err)
 		}
-		n = cmp.Or(n, len(secret))
-		return secret[:n], nil
+		return secret[:cmp.Or(n, len(secret))], nil
 	}}
 }
 
