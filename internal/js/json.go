@@ -3,7 +3,6 @@ package js
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"unicode/utf8"
 	"unsafe"
@@ -279,24 +278,4 @@ func (vm *VM) put(obj *goja.Object, key string, v goja.Value) {
 		return
 	}
 	_ = obj.Set(key, v)
-}
-
-type jsonProperty struct {
-	key   string
-	value goja.Value
-}
-
-// withIndexed returns an object without a prototype that has the given properties, whose keys
-// are array indexes, and then those of rest. goja would take quadratic time to put them in that order.
-func (vm *VM) withIndexed(rest *goja.Object, indexed []jsonProperty) *goja.Object {
-	slices.SortStableFunc(indexed, func(a, b jsonProperty) int { return compareIndexes(a.key, b.key) })
-	obj := vm.rt.CreateObject(nil)
-	for _, each := range indexed {
-		vm.checkpoint()
-		vm.put(obj, each.key, each.value)
-	}
-	for _, key := range vm.wideKeys(rest) {
-		vm.put(obj, key, vm.getWide(rest, key))
-	}
-	return obj
 }

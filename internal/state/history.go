@@ -293,38 +293,3 @@ func decodeRevision(msg []byte) (r Revision, err error) {
 	})
 	return r, err
 }
-
-// CanaryEvent is the start, a new share or the end of a canary. The history keeps a command that has one, even if
-// it changes no resource. It needs [LevelRollouts].
-type CanaryEvent struct {
-	// ID is that of the candidate. It is empty if there is no event.
-	ID string
-	// Namespace is empty for a canary of all namespaces.
-	Namespace string
-	// Action is one of started, adjusted, promoted and aborted.
-	Action string
-	// Detail is the share, or the reason for the end.
-	Detail string
-}
-
-func (e *CanaryEvent) encode() []byte {
-	return appendString(appendString(appendString(appendString(nil, 1, e.ID), 2, e.Namespace), 3, e.Action), 4, clipped(e.Detail))
-}
-
-func (e *CanaryEvent) decode(msg []byte) error {
-	return eachField(msg, func(f field) (err error) {
-		switch f.number {
-		case 1:
-			e.ID, err = f.string()
-		case 2:
-			e.Namespace, err = f.string()
-		case 3:
-			e.Action, err = f.string()
-		case 4:
-			e.Detail, err = f.string()
-		default:
-			return unknownField("a canary event", f)
-		}
-		return err
-	})
-}

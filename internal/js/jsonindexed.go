@@ -1,0 +1,27 @@
+package js
+
+import (
+	"slices"
+
+	"github.com/dop251/goja"
+)
+
+type jsonProperty struct {
+	key   string
+	value goja.Value
+}
+
+// withIndexed returns an object without a prototype that has the given properties, whose keys
+// are array indexes, and then those of rest. goja would take quadratic time to put them in that order.
+func (vm *VM) withIndexed(rest *goja.Object, indexed []jsonProperty) *goja.Object {
+	slices.SortStableFunc(indexed, func(a, b jsonProperty) int { return compareIndexes(a.key, b.key) })
+	obj := vm.rt.CreateObject(nil)
+	for _, each := range indexed {
+		vm.checkpoint()
+		vm.put(obj, each.key, each.value)
+	}
+	for _, key := range vm.wideKeys(rest) {
+		vm.put(obj, key, vm.getWide(rest, key))
+	}
+	return obj
+}
