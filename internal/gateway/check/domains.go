@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -12,10 +13,10 @@ import (
 // hostWarnings reports the names in the hosts of routes that the domains do not lead to the route's namespace. A
 // namespace without domains may be selected by a site, and changes of domains are left to the next check.
 func (c *checker) hostWarnings() {
+	if slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Target().Kind == "domain" }) {
+		return
+	}
 	for _, ch := range c.changes {
-		if ch.Target().Kind == "domain" {
-			return
-		}
 		route, ok := ch.Object.(*resource.Route)
 		if !ok || len(route.Hosts) == 0 || route.Validate() != nil {
 			continue

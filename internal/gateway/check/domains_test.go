@@ -98,3 +98,19 @@ func TestDatesOfCertificates(t *testing.T) {
 		t.Errorf("an expired chain: %v", err)
 	}
 }
+
+// The stored domains say nothing about the hosts of a route that comes with a domain.
+func TestHostWarnings(t *testing.T) {
+	g, w := following(t, 0)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("domain old old.test")...)
+	const route = "route n GET /n >s @new.test"
+	for changes, want := range map[string]string{
+		route:                           "route n: no domain of namespace default matches host new.test",
+		route + "; domain new new.test": "",
+		"domain new new.test;" + route:  "",
+	} {
+		if got := strings.Join(checkWarnings(t, g, w, gatewaytest.ParseChanges(changes)...), "\n"); got != want {
+			t.Errorf("%s: got %q, want %q", changes, got, want)
+		}
+	}
+}
