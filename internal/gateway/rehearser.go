@@ -25,7 +25,7 @@ type Rehearser struct {
 	after     []func()
 }
 
-// Rehearser returns the one of a candidate. [Gateway.Dry] must be set.
+// Rehearser returns the one of a candidate. [Gateway.NewReplayGateway] must be set.
 func (g *Gateway) Rehearser(id string) *Rehearser {
 	g.rehearsing.Lock()
 	defer g.rehearsing.Unlock()

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
@@ -174,7 +174,7 @@ func TestRewrite(t *testing.T) {
 // A template that repeats its pattern changes no byte, and no value leads out of the template's prefix.
 func TestRewriteKeepsBytes(t *testing.T) {
 	n := namespaceOf(t, "route r * /p/{a}-{b}/* =/p/{a}-{b}/{*}")
-	rnd, parts := rand.New(rand.NewPCG(1, 2)), strings.Fields("a - . .. / ; %2F %2f %25 %252F %2D %41 %C3%BC %FF %5C %2e")
+	rnd, parts := seedtest.Rand(1, 2), strings.Fields("a - . .. / ; %2F %2f %25 %252F %2D %41 %C3%BC %FF %5C %2e")
 	passed := 0
 	for range 3000 {
 		target := "/p/"

@@ -3,11 +3,11 @@ package check
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
@@ -16,7 +16,7 @@ import (
 // TestExposureAgainstBruteForce makes random changes, and routes every request of a small universe before and
 // after each. There must be a warning if, and only if, one of the requests loses a guard.
 func TestExposureAgainstBruteForce(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(1, 2))
+	rnd := seedtest.Rand(1, 2)
 	pick := func(from ...string) string { return from[rnd.IntN(len(from))] }
 	guards := func() string { return pick("", "", "login", "address") }
 	var paths []string

@@ -2,10 +2,10 @@ package hosts
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -36,7 +36,7 @@ func parsePatterns(tb testing.TB, texts ...string) []Ranked {
 // The index finds what asking every pattern finds: random patterns of few letters, so that many
 // match and contain each other.
 func TestIndex(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seedtest.Rand(1, 2)
 	text := func() string {
 		b := make([]byte, random.IntN(6)+1)
 		for i := range b {

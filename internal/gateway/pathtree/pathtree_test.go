@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/go-chi/chi/v5"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 func TestMatch(t *testing.T) {
@@ -125,7 +127,7 @@ func randomPath(random *rand.Rand, tokens []token) string {
 
 // A pattern matches exactly if some split exists, keeps the values that chi finds, and is found in a tree.
 func TestMatchAgainstNaiveMatcher(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seedtest.Rand(1, 2)
 	var tree *Tree[*Pattern]
 	kept, gained := 0, 0
 	for i := range 3000 {

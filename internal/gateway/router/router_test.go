@@ -2,7 +2,6 @@ package router
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
@@ -109,7 +109,7 @@ func TestPrecedence(t *testing.T) {
 
 // Where parameters are whole segments, the router chooses the same pattern as chi.
 func TestRouterAgreesWithChi(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seedtest.Rand(1, 2)
 	generate := func(segments, ends []string) string {
 		var b strings.Builder
 		for i := range 1 + random.IntN(3) {

@@ -2,12 +2,12 @@ package traffic
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
@@ -42,7 +42,7 @@ func TestFloodsKeepOtherFailures(t *testing.T) {
 
 // The log stays full, always has the newest failure, and has the newest ten of each group without gaps.
 func TestFailureLogInvariants(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 0))
+	random := seedtest.Rand(1, 0)
 	var log failureLog
 	counts := map[string]int{}
 	for i := range 20_000 {

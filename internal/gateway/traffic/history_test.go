@@ -2,11 +2,12 @@ package traffic
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // epoch is a time at which all frames begin.
@@ -47,7 +48,7 @@ func (t timeline) requests() uint64 {
 // Whatever the budget and the clock do, each point of a series is the exact sum of the requests in its interval.
 func TestPointsAreExact(t *testing.T) {
 	for seed := range uint64(12) {
-		random := rand.New(rand.NewPCG(seed, 0))
+		random := seedtest.Rand(seed, 0)
 		r, now := NewRecorder(), int64(epoch+random.IntN(day))
 		r.details.budget = 4000 << (seed % 4)
 		routes := []*counter{route("a"), route("b"), route("c"), route("a")} // a canary can have a second a
