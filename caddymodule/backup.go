@@ -84,14 +84,15 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 	b.Dir = handlers.Beside(d, b.Dir)
 	var once handlers.Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		option, value := d.Val(), ""
+		option := d.Val()
 		if option != "interval" && option != "keep" {
 			return nil, d.Errf("unrecognized backup option %q; available: interval and keep", option)
 		}
 		if err := once.Check(d); err != nil {
 			return nil, err
 		}
-		if !d.AllArgs(&value) {
+		value, ok := duration.Join(d.RemainingArgs())
+		if !ok {
 			return nil, d.ArgErr()
 		}
 		if option == "keep" {

@@ -98,8 +98,8 @@ func EachLimit(d *caddyfile.Dispenser, set func(name, value string) (known bool,
 			return err
 		}
 		name := d.Val()
-		var value string
-		if !d.AllArgs(&value) {
+		value, ok := duration.Join(d.RemainingArgs())
+		if !ok {
 			return d.ArgErr()
 		}
 		known, err := set(name, value)

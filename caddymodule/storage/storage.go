@@ -27,10 +27,10 @@ type Storage struct {
 	// directory.
 	DataDir string `json:"data_dir,omitempty"`
 
-	key      node.Key
-	node     *node.Node
-	acquired bool
-	trial    *trial // of a configuration that is only tried
+	key        node.Key
+	node       *node.Node
+	acquired   bool
+	validating *validating // of a configuration that is only validated
 }
 
 // CaddyModule implements [caddy.Module].
@@ -79,8 +79,8 @@ func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
 // CertMagicStorage implements [caddy.StorageConverter].
 func (s *Storage) CertMagicStorage() (certmagic.Storage, error) {
 	if node.IsValidating() {
-		s.trial = newTrial(s.key)
-		return s.trial, nil
+		s.validating = newValidating(s.key)
+		return s.validating, nil
 	}
 	return s.node.Storage, nil
 }
@@ -88,8 +88,8 @@ func (s *Storage) CertMagicStorage() (certmagic.Storage, error) {
 // Cleanup implements [caddy.CleanerUpper].
 func (s *Storage) Cleanup() error {
 	var err error
-	if s.trial != nil {
-		err = s.trial.close()
+	if s.validating != nil {
+		err = s.validating.close()
 	}
 	if s.acquired {
 		s.acquired = false

@@ -14,10 +14,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/certstore"
 )
 
-// trial is the storage of a configuration that is only tried. It reads what a running
+// validating is the storage of a configuration that is only validated. It reads what a running
 // process has, and keeps for itself what is stored: trying a configuration must not begin a store,
 // join a cluster or make a certificate authority.
-type trial struct {
+type validating struct {
 	key node.Key
 
 	once  sync.Once
@@ -26,13 +26,13 @@ type trial struct {
 	err   error
 }
 
-func newTrial(key node.Key) *trial { return &trial{key: key} }
+func newValidating(key node.Key) *validating { return &validating{key: key} }
 
 // String names the storage in logs.
-func (s *trial) String() string { return "dgate (validation only)" }
+func (s *validating) String() string { return "dgate (validation only)" }
 
 // open finds a running process and makes a place for what is stored.
-func (s *trial) open(ctx context.Context) error {
+func (s *validating) open(ctx context.Context) error {
 	s.once.Do(func() {
 		if !s.key.Memory {
 			if other, err := certstore.Dial(ctx, s.key.Dir); err == nil {
@@ -45,7 +45,7 @@ func (s *trial) open(ctx context.Context) error {
 	return s.err
 }
 
-func (s *trial) close() error {
+func (s *validating) close() error {
 	if s.files == nil || s.files.Path == "" {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (s *trial) close() error {
 }
 
 // Store implements [certmagic.Storage].
-func (s *trial) Store(ctx context.Context, key string, value []byte) error {
+func (s *validating) Store(ctx context.Context, key string, value []byte) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (s *trial) Store(ctx context.Context, key string, value []byte) error {
 }
 
 // Load implements [certmagic.Storage].
-func (s *trial) Load(ctx context.Context, key string) ([]byte, error) {
+func (s *validating) Load(ctx context.Context, key string) ([]byte, error) {
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (s *trial) Load(ctx context.Context, key string) ([]byte, error) {
 }
 
 // Delete implements [certmagic.Storage].
-func (s *trial) Delete(ctx context.Context, key string) error {
+func (s *validating) Delete(ctx context.Context, key string) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (s *trial) Delete(ctx context.Context, key string) error {
 }
 
 // Exists implements [certmagic.Storage].
-func (s *trial) Exists(ctx context.Context, key string) bool {
+func (s *validating) Exists(ctx context.Context, key string) bool {
 	if s.open(ctx) != nil {
 		return false
 	}
@@ -89,7 +89,7 @@ func (s *trial) Exists(ctx context.Context, key string) bool {
 }
 
 // List implements [certmagic.Storage].
-func (s *trial) List(ctx context.Context, path string, recursive bool) ([]string, error) {
+func (s *validating) List(ctx context.Context, path string, recursive bool) ([]string, error) {
 	if err := s.open(ctx); err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (s *trial) List(ctx context.Context, path string, recursive bool) ([]string
 }
 
 // Stat implements [certmagic.Storage].
-func (s *trial) Stat(ctx context.Context, key string) (certmagic.KeyInfo, error) {
+func (s *validating) Stat(ctx context.Context, key string) (certmagic.KeyInfo, error) {
 	if err := s.open(ctx); err != nil {
 		return certmagic.KeyInfo{}, err
 	}
@@ -119,9 +119,9 @@ func (s *trial) Stat(ctx context.Context, key string) (certmagic.KeyInfo, error)
 }
 
 // Lock implements [certmagic.Storage]. Nobody else is kept out of what only this process sees.
-func (s *trial) Lock(context.Context, string) error { return nil }
+func (s *validating) Lock(context.Context, string) error { return nil }
 
 // Unlock implements [certmagic.Storage].
-func (s *trial) Unlock(context.Context, string) error { return nil }
+func (s *validating) Unlock(context.Context, string) error { return nil }
 
-var _ certmagic.Storage = (*trial)(nil)
+var _ certmagic.Storage = (*validating)(nil)

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // maxLength bounds the work for a text from a client or a script.
@@ -88,3 +89,8 @@ func (f *Flag) String() string {
 
 // Type implements pflag.Value.
 func (*Flag) Type() string { return "duration" }
+
+// Join returns the value of an option from its arguments: one, or a number and its unit, as in 5 min.
+func Join(args []string) (value string, ok bool) {
+	return strings.Join(args, " "), len(args) == 1 || len(args) == 2 && strings.Trim(args[0], "0123456789.") == "" && strings.IndexFunc(args[1], unicode.IsLetter) == 0
+}
