@@ -1,6 +1,7 @@
 package js
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,11 +11,8 @@ import (
 	"github.com/dop251/goja"
 )
 
-// fail ends the run with e.
 func (r *Run) fail(e *Error) *Run {
-	if e.Module == "" {
-		e.Module = r.vm.prog.entry
-	}
+	e.Module = cmp.Or(e.Module, r.vm.prog.entry)
 	e.Hook = r.hook
 	r.value, r.err, r.done = nil, e, true
 	return r
@@ -137,7 +135,6 @@ func contextKind(ctx context.Context) Kind {
 	return Cancelled
 }
 
-// contextError returns the error for a context of the call that is done.
 func (vm *VM) contextError(ctx context.Context) *Error {
 	e := contextError(ctx)
 	if e.Kind == Timeout && ctx == vm.own && vm.ctx.Err() == nil { // the limit is ours, not the caller's
@@ -148,7 +145,6 @@ func (vm *VM) contextError(ctx context.Context) *Error {
 
 func (vm *VM) tookLonger() string { return fmt.Sprintf("took longer than %s", vm.limits.Timeout) }
 
-// contextError returns the error for a context that is done.
 func contextError(ctx context.Context) *Error {
 	switch contextKind(ctx) {
 	case Busy:

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
 )
@@ -149,7 +150,6 @@ func unusable(leaf *x509.Certificate) string {
 	return ""
 }
 
-// readKey finds the private key.
 func (d *Domain) readKey() error {
 	blocks, err := decodePEM("key", d.PrivateKey, maxKey)
 	if err != nil {
@@ -263,4 +263,13 @@ func (d *Domain) Keeps(before Object) error {
 		return Invalid("key", "", "is %s, but the stored key does not match the certificate in cert", Redacted)
 	}
 	return nil
+}
+
+// endsSoon is how long before the end of a certificate there must be another one, at the latest.
+const endsSoon = 30 * 24 * time.Hour
+
+// EndsSoon tells whether it is time to replace a certificate: when less than a third of its life is
+// left, and at most 30 days. Those that renew certificates by themselves have done so by then.
+func EndsSoon(cert *x509.Certificate, now time.Time) bool {
+	return cert.NotAfter.Sub(now) < min(endsSoon, cert.NotAfter.Sub(cert.NotBefore)/3)
 }

@@ -96,15 +96,11 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 			return fmt.Errorf("%s must not be negative", option.name)
 		}
 	}
-	if c.Size == 0 {
-		c.Size = defaultCacheSize
-	}
+	c.Size = cmp.Or(c.Size, defaultCacheSize)
 	if c.MaxBody > c.Size {
 		return errors.New("max_body must not be more than size")
 	}
-	if c.MaxBody == 0 {
-		c.MaxBody = min(defaultCacheMaxBody, c.Size/4)
-	}
+	c.MaxBody = cmp.Or(c.MaxBody, min(defaultCacheMaxBody, c.Size/4))
 	if c.purgers, err = options.Prefixes(c.Purge); err != nil {
 		return fmt.Errorf("purge: %w", err)
 	}
@@ -145,4 +141,13 @@ func (c *Cache) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"ttl": options.Duration(d, &c.TTL), "stale": options.Duration(d, &c.Stale), "size": options.Size(d, &c.Size), "max_body": options.Size(d, &c.MaxBody),
 		"purge": options.Strings(d, &c.Purge),
 	})
+}
+
+// Lint implements [policy.Linter].
+func (c *Cache) Lint(policy.LintContext) (warnings []string) {
+	warnings = options.LintPrefixes("purge", c.Purge)
+	if c.Size > 0 && c.Size <= 8*entryWeight {
+		warnings = append(warnings, fmt.Sprintf("stores almost nothing, because size is %d bytes, not a number of responses: write a size such as 64MiB", c.Size))
+	}
+	return warnings
 }

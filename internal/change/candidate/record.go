@@ -3,6 +3,7 @@
 package candidate
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"strconv"
@@ -96,10 +97,7 @@ func (r *Record) Takes(client string) bool {
 	if r.Mode != Canary {
 		return false
 	}
-	seed := r.Seed
-	if seed == "" {
-		seed = r.ID
-	}
+	seed := cmp.Or(r.Seed, r.ID)
 	sum := sha256.Sum256([]byte(seed + " " + client))
 	return float64(binary.BigEndian.Uint64(sum[:])>>11)/(1<<53) < r.Share
 }
