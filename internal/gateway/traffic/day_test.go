@@ -5,11 +5,10 @@ package traffic
 import (
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // BenchmarkDay is the background work of 24 hours in which each route and service has requests in every sample. It
@@ -28,7 +27,7 @@ func BenchmarkDay(b *testing.B) {
 
 func simulateDay(b *testing.B, routes int) {
 	b.Helper()
-	sources, random := fleet(routes, 10), seedtest.Rand(1, 0)
+	sources, random := fleet(routes, 10), rand.New(rand.NewPCG(1, 0))
 	before, _ := heap()
 	r, now := NewRecorder(), int64(epoch)
 	var busy time.Duration
