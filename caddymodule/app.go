@@ -256,11 +256,11 @@ func (a *App) Start() error {
 	if !a.stores && !open {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
-	defer cancel()
-	if err := a.node.Start(ctx); err != nil {
+	if err := a.node.Start(a.ctx); err != nil { // the store has its own limit, which allows for rebuilding its state
 		return err
 	}
+	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
+	defer cancel()
 	if open {
 		a.node.Unlock(ctx) // with the keys of this configuration
 	}

@@ -48,7 +48,7 @@ func New(cfg Config) *Node {
 // Open opens the store, and creates it if it is new. It returns when the state can be read;
 // a new store can be written by then, one that exists perhaps a moment later. Open may be called
 // any number of times; one that failed can be tried again, and one whose ctx ended goes on in the
-// background for the next caller. It takes at most 30 s.
+// background for the next caller. Rebuilding a large state can take minutes; it gives up after ten.
 //
 // The error names the other process if one has the directory open. After Close it is [ErrClosed].
 func (n *Node) Open(ctx context.Context) error {

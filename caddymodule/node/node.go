@@ -39,7 +39,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// How long the store may take to open, and to close.
+// How long a script or a reload waits for the store, and how long that may take to close.
 const (
 	StartTimeout = 30 * time.Second
 	stopTimeout  = 10 * time.Second
