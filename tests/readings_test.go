@@ -123,6 +123,9 @@ func TestReadingsOfMethodsAndRepeatedValues(t *testing.T) {
 		401 GET /query?action=show&action=drop
 		401 GET /query?action=show&%61ction=drop&action=show
 		200 GET /query?action=show&action=drop key
+		401 GET /query?%61ction=show
+		401 GET /value?Action=drop
+		200 GET /value?Action=show
 		200 GET /value?action=a&action=b
 		401 GET /value?action=drop&action=b
 		401 GET /value?action=a&action=drop

@@ -30,7 +30,7 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 	changed := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlay))
 	changed.URL, changed.Method = as.URL, cmp.Or(as.Method, r.Method)
 	if as.Nth > 0 {
-		changed.URL, changed.Header = selectValues(as.URL, r.Header, as.Nth)
+		changed.URL, changed.Header = c.reads.selectValues(as.URL, r.Header, as.Nth)
 	}
 	if len(c.placeholders) > 0 {
 		other, original := actual, ""

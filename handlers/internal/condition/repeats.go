@@ -3,6 +3,7 @@ package condition
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"cel.dev/cel-go/common/ast"
@@ -25,7 +26,7 @@ type fields struct {
 func (f *fields) addPlaceholder(key string) {
 	f.method = f.method || key == "http.request.method"
 	if name, ok := strings.CutPrefix(key, queryPrefix); ok {
-		f.query = append(f.query, name)
+		f.query = append(slices.DeleteFunc(f.query, func(other string) bool { return other == name }), name)
 	} else if name, ok := strings.CutPrefix(key, headerPrefix); ok {
 		f.headers = append(f.headers, http.CanonicalHeaderKey(name))
 	} else if name, ok := strings.CutPrefix(key, cookiePrefix); ok {
@@ -62,11 +63,9 @@ func (c *Condition) Repeats(r *http.Request) (most int) {
 		}
 	}
 	for _, name := range c.reads.query {
-		count := 0
-		for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {
-			if queryName(pair) == name {
-				count++
-			}
+		count, respelled := countParam(r.URL.RawQuery, name)
+		if respelled {
+			count++ // for the reading without it
 		}
 		most = max(most, count)
 	}
@@ -90,6 +89,38 @@ func (c *Condition) Repeats(r *http.Request) (most int) {
 	return most
 }
 
+// countParam counts the values of a query parameter, and reports whether one has its name in another letter case or
+// with needless escapes. nginx and ASP.NET ignore the case of names, and nginx does not decode them.
+func countParam(query, name string) (count int, respelled bool) {
+	for pair := range strings.SplitSeq(query, "&") {
+		if decoded := queryName(pair); strings.EqualFold(decoded, name) {
+			written, _, _ := strings.Cut(pair, "=")
+			count, respelled = count+1, respelled || written != name && written != url.QueryEscape(name)
+		}
+	}
+	return count, respelled
+}
+
+// selectParam returns a query in which a parameter has only its nth value, or its last, under exactly that name. If the
+// name is respelled, it has no value beyond the last.
+func selectParam(query, name string, nth int) string {
+	var kept []string
+	selected := ""
+	count, respelled := countParam(query, name)
+	for pair := range strings.SplitSeq(query, "&") {
+		if !strings.EqualFold(queryName(pair), name) {
+			kept = append(kept, pair)
+		} else if _, value, _ := strings.Cut(pair, "="); nth > 0 {
+			selected = url.QueryEscape(name) + "=" + value
+			nth--
+		}
+	}
+	if count > 0 && (nth == 0 || !respelled) {
+		kept = append(kept, selected)
+	}
+	return strings.Join(kept, "&")
+}
+
 func queryName(pair string) string {
 	name, _, _ := strings.Cut(pair, "=")
 	if decoded, err := url.QueryUnescape(name); err == nil {
@@ -104,9 +135,14 @@ func cookieName(pair string) string {
 }
 
 // selectValues returns copies in which each query parameter, header and cookie has only its nth value, or its last.
-func selectValues(u *url.URL, h http.Header, nth int) (*url.URL, http.Header) {
+func (f *fields) selectValues(u *url.URL, h http.Header, nth int) (*url.URL, http.Header) {
 	selected, header := *u, make(http.Header, len(h))
-	selected.RawQuery = selectPairs(u.RawQuery, "&", queryName, nth)
+	if f.unknown {
+		selected.RawQuery = selectPairs(u.RawQuery, "&", queryName, nth)
+	}
+	for _, name := range f.query {
+		selected.RawQuery = selectParam(selected.RawQuery, name, nth)
+	}
 	for name, values := range h {
 		if last := min(nth, len(values)); last > 0 {
 			header[name] = values[last-1 : last]
