@@ -47,6 +47,7 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 		RewritesPath: t.RewritesPath, ReportsUsage: t.ReportsUsage, NeedsUsage: t.NeedsUsage, Caches: caches,
 		Preflights:   t.Phase == PhaseCORS,
 		Admits:       t.Guard == KnownGuard,
+		Identifies:   t.Phase == PhaseAuthentication,
 		NeverRejects: t.Guard == NoGuard && !t.Rejects && (t.Phase < PhaseAccess || t.Phase > PhaseValidation),
 		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && judges,
 		Delivers:     caches || t.Phase == PhaseDelivery && t.Guard == NoGuard,

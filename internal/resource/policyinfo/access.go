@@ -18,6 +18,31 @@ type Access struct {
 	Deny []string
 	// Neutral names options that do not affect who is admitted.
 	Neutral []string
+
+	implied map[string][]any // see WithDefault
+}
+
+// WithDefault returns a copy of a in which the list name allows only the given values while it is empty.
+func WithDefault(a Access, name string, values ...any) Access {
+	implied := map[string][]any{name: values}
+	maps.Copy(implied, a.implied)
+	a.implied = implied
+	return a
+}
+
+// narrowed reports whether an allow list admits no more than before.
+func (a Access) narrowed(name string, before, after any) bool {
+	implied, ok := a.implied[name]
+	if !ok {
+		return allowsNoMore(before, after)
+	}
+	effective := func(value any) []any {
+		if list := asList(value); len(list) > 0 {
+			return list
+		}
+		return implied
+	}
+	return covers(effective(before), effective(after))
 }
 
 // Loosened returns the names of the options whose change may admit more clients. Options that are not an
@@ -35,7 +60,7 @@ func (a Access) Loosened(before, after string) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		switch was, is := old[name], current[name]; {
 		case slices.Contains(a.Neutral, name), reflect.DeepEqual(was, is):
-		case slices.Contains(a.Allow, name) && allowsNoMore(was, is):
+		case slices.Contains(a.Allow, name) && a.narrowed(name, was, is):
 		case slices.Contains(a.Deny, name) && covers(asList(is), asList(was)):
 		default:
 			names = append(names, name)

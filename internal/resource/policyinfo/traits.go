@@ -22,6 +22,8 @@ type Traits struct {
 	Guard Guard
 	// Admits is true if a request that passes the step has been accepted by a guard, for denyByDefault.
 	Admits bool
+	// Identifies is true if the step authenticates clients, so that later steps and the upstream can read who they are.
+	Identifies bool
 	// NeverRejects is true if the step is known to reject no request, so that avoiding it gains nothing.
 	NeverRejects bool
 	// Portable is true if the step can judge a copy of another route's request.
