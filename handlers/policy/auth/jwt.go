@@ -19,6 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // JWT requires a valid JSON Web Token in `Authorization: Bearer <token>`. Other requests get 401, or 403 if the token
@@ -242,6 +243,12 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 	t.Level = max(t.Level, j.level)
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(j.Headers))
 	t.CredentialHeaders = append(t.CredentialHeaders, authorization)
+	if j.Resource != "" {
+		t.Access = policyinfo.WithDefault(t.Access, "audience", j.Resource)
+	}
+	if isMultiTenant(j.Issuer) {
+		t.Access = policyinfo.WithDefault(t.Access, "tenants")
+	}
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:

@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // OIDC requires users to log in with an OpenID Connect provider. Without a session, page navigations are redirected to
@@ -269,6 +270,9 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 func (o *OIDC) AdjustTraits(t *policy.Traits) {
 	t.Level = max(t.Level, o.level)
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(o.Headers))
+	if isMultiTenant(o.Issuer) {
+		t.Access = policyinfo.WithDefault(t.Access, "tenants")
+	}
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:

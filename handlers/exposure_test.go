@@ -1,0 +1,31 @@
+package handlers
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// An empty list does not allow everyone where another option decides what it means.
+func TestLoosenedDefaults(t *testing.T) {
+	const (
+		mcp   = `"issuer":"https://id.example/","resource":"https://a.example/mcp"`
+		entra = `"issuer":"https://login.microsoftonline.com/organizations/v2.0"`
+	)
+	for _, tt := range []struct{ policy, before, after, want string }{
+		{"jwt", mcp, mcp + `,"audience":["https://a.example/mcp","web"]`, "audience"},
+		{"jwt", mcp, mcp + `,"audience":"https://a.example/mcp"`, ""},
+		{"jwt", mcp + `,"audience":"web"`, mcp, "audience"},
+		{"jwt", mcp + `,"audience":["https://a.example/mcp","web"]`, mcp, ""},
+		{"jwt", `"issuer":"https://id.example/"`, `"issuer":"https://id.example/","audience":"web"`, ""},
+		{"jwt", entra, entra + `,"tenants":"a"`, "tenants"},
+		{"oidc", entra, entra + `,"tenants":"a"`, "tenants"},
+		{"oidc", entra + `,"tenants":["a","b"]`, entra + `,"tenants":"a"`, ""},
+	} {
+		before, after := "{"+tt.before+"}", "{"+tt.after+"}"
+		if got := strings.Join(policyinfo.TraitsOf(tt.policy, []byte(after)).Access.Loosened(before, after), " "); got != tt.want {
+			t.Errorf("%s from %s to %s: got %q, want %q", tt.policy, before, after, got, tt.want)
+		}
+	}
+}
