@@ -37,7 +37,11 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	case t.Outdated:
 		p.abort(ctx, rec, t.Problem.Error(), true)
 	case report.State == candidate.Running && rec.Schedule != nil && !now.Before(rec.Schedule.Due) && report.Waiting == "":
-		if err := n.Writer().Advance(ctx, rec); resource.CodeOf(err) != resource.NotFound {
+		warnings, err := n.Writer().Advance(ctx, rec)
+		if len(warnings) > 0 {
+			n.logger().Warn("the canary was promoted with warnings", zap.Strings("warnings", warnings), zap.String("author", rec.Author), zap.String("namespace", rec.Namespace))
+		}
+		if resource.CodeOf(err) != resource.NotFound {
 			p.failed("failed to advance the canary", err)
 		}
 	}

@@ -105,6 +105,13 @@ func (a *attempt) adopt(c *Candidate) error {
 	return nil
 }
 
+// ChangesOf returns the changes that promoting a candidate makes.
+func ChangesOf(c *candidate.Record) ([]Change, error) {
+	var a attempt
+	err := a.adopt(&Candidate{Record: c})
+	return a.changes, err
+}
+
 func changeOf(op state.Op) (Change, error) {
 	if op.Delete {
 		return Change{Key: op.Key}, nil
@@ -122,33 +129,33 @@ func changed(err error) error {
 }
 
 // Advance moves a canary whose step is due to the next share of its schedule, or promotes it after the last. It does
-// nothing if the canary has been adjusted since the caller saw it as seen.
-func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) error {
+// nothing if the canary has been adjusted since the caller saw it as seen. The warnings are those of the promotion.
+func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) (warnings []string, _ error) {
 	db, err := w.currentDB(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	c, err := candidateByID(db, seen.ID)
 	if err != nil || c.Aborted != "" || c.Schedule == nil || !c.Schedule.Due.Equal(seen.Schedule.Due) {
-		return err
+		return nil, err
 	}
 	ctx = state.WithOrigin(ctx, state.Origin{Author: c.Author, Source: sourceCanary})
 	share, more := c.Schedule.After(c.Share)
 	if !more {
-		_, _, err := w.promote(ctx, db, c)
+		_, results, err := w.promote(ctx, db, c)
 		if resource.CodeOf(err) == resource.Conflict {
 			if now, _ := candidateByID(db, c.ID); now != nil && now.Version == c.Version {
 				_, _ = w.abort(ctx, db, now, err.Error(), true) // if that fails, the next attempt ends here again
 			}
 		}
-		return err
+		return results.Warnings, err
 	}
 	c.Share, c.Schedule.Due = share, time.Now().Add(c.Schedule.Step).UTC()
 	put, err := putCandidate(c.Record, c.Version)
 	if err == nil {
 		_, err = w.commit(withEvent(ctx, db, c.Record, candidate.Adjusted, shareOf(c.Record)), put)
 	}
-	return err
+	return nil, err
 }
 
 // sourceCanary is the source in the history of what a canary does by itself.

@@ -19,9 +19,10 @@ func (s *session) auditCommand() *cobra.Command {
 		Long: `List each host, method and path pattern with its guards, public ones first.
 
 A guard is a step that can reject a client because of who it is. Modules and
-caddy steps may be guards, and are marked with a question mark. Notes name
-unguarded routes to a service that is guarded elsewhere, and paths that
-strictPaths would protect.
+caddy steps may be guards, and are marked with a question mark unless they have
+guard: true. Notes name unguarded routes to a service that is guarded elsewhere,
+paths that strictPaths would protect, and what denyByDefault rejects or would
+reject.
 
 It covers all namespaces that you may read, or the one given with -n.`,
 		Example: "  " + s.program.Name + " audit\n  " + s.program.Name + " audit -n shop -o json",
@@ -48,13 +49,13 @@ func (s *session) printAudit(report audit.Report) error {
 		if e.When != "" {
 			e.Path += " when " + shorten(e.When)
 		}
-		cells := []string{e.Access, cmp.Or(hostList(e.Hosts), hosts[e.Namespace]), strings.Join(e.Methods, ","), e.Path, e.Namespace + "/" + e.Route, guardList(e.Guards)}
+		cells := []string{e.Access, cmp.Or(hostList(e.Hosts), hosts[e.Namespace]), strings.Join(e.Methods, ","), e.Path, e.Namespace + "/" + e.Route, guardList(e)}
 		for i, text := range cells {
 			cells[i] = cmp.Or(oneLine(text), "-")
 		}
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
-	for _, note := range auditNotes(report.Endpoints) {
+	for _, note := range append(auditNotes(report.Endpoints), denialNotes(report)...) {
 		fmt.Fprintln(w, "note:", oneLine(note))
 	}
 	if report.Candidate {
@@ -71,16 +72,22 @@ func hostList(hosts []string) string {
 	return strings.Join(hosts, ",")
 }
 
-func guardList(guards []audit.Guard) string {
-	names := make([]string, len(guards))
-	for i, g := range guards {
+func guardList(e audit.Endpoint) string {
+	names := make([]string, len(e.Guards))
+	for i, g := range e.Guards {
 		names[i] = g.Name
 		if g.Unknown {
 			names[i] += "?"
 		}
+		if g.Partial {
+			names[i] += " (deny list)"
+		}
 		if g.When != "" {
 			names[i] += " when " + g.When
 		}
+	}
+	if e.Public {
+		names = append(names, "public: true")
 	}
 	return strings.Join(names, ", ")
 }
@@ -92,11 +99,44 @@ func auditNotes(endpoints []audit.Endpoint) (notes []string) {
 		route := e.Namespace + "/" + e.Route
 		if e.SharesServiceWith != "" && !shared[route] {
 			shared[route] = true
-			notes = append(notes, fmt.Sprintf("route %s has no known guard, but leads to service %s like the guarded route %s", route, e.Service, e.SharesServiceWith))
+			notes = append(notes, fmt.Sprintf("route %s has no known guard, but leads to service %s like the guarded route %s", route, cmp.Or(e.SharedService, e.Service), e.SharesServiceWith))
 		}
 		if e.Bypass != nil && !bypassed[route] {
 			bypassed[route] = true
 			notes = append(notes, fmt.Sprintf("%s goes to route %s, past the guards of route %s; set strictPaths on namespace %s", e.Bypass.Path, e.Bypass.Route, e.Route, e.Namespace))
+		}
+	}
+	return notes
+}
+
+// denialNotes say for each namespace what denyByDefault rejects, or would reject.
+func denialNotes(report audit.Report) (notes []string) {
+	denied, seen := map[string][]audit.Endpoint{}, map[[2]string]bool{}
+	for _, e := range report.Endpoints {
+		key := [2]string{e.Namespace, e.Route}
+		if e.Denial != nil && !seen[key] {
+			denied[e.Namespace] = append(denied[e.Namespace], e)
+		}
+		seen[key], seen[[2]string{e.Namespace}] = true, true
+	}
+	for _, n := range report.Namespaces {
+		var routes []string
+		for _, e := range denied[n.Name] {
+			if !e.Denial.All {
+				e.Route += " (some requests)"
+			}
+			routes = append(routes, e.Route)
+		}
+		switch {
+		case n.DenyByDefault:
+			notes = append(notes, "namespace "+n.Name+" has denyByDefault")
+			for i, e := range denied[n.Name] {
+				notes = append(notes, fmt.Sprintf("route %s/%s gets 403, because %s", n.Name, routes[i], e.Denial.Reason))
+			}
+		case routes != nil:
+			notes = append(notes, fmt.Sprintf("denyByDefault on namespace %s would reject: %s", n.Name, strings.Join(routes, ", ")))
+		case seen[[2]string{n.Name}]:
+			notes = append(notes, "denyByDefault on namespace "+n.Name+" would reject nothing")
 		}
 	}
 	return notes

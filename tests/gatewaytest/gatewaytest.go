@@ -1,5 +1,6 @@
 // Package gatewaytest has fixtures for the tests of internal/gateway and its subpackages. Importing it registers the
-// policies login and address, which are guards, and compress, rewrite and identify, which are not.
+// policies login and address, which are guards, compress, rewrite and identify, which are not, the deny list blocklist,
+// and opaque, which may reach an upstream.
 package gatewaytest
 
 import (
@@ -26,20 +27,26 @@ func init() {
 	policyinfo.Register(policyinfo.Entry{Policy: policyinfo.Policy{Name: "identify"}, Traits: func(json.RawMessage) policyinfo.Traits {
 		return policyinfo.Traits{Guard: policyinfo.NoGuard, IdentityHeaders: []string{"X-User"}}
 	}})
+	for name, traits := range map[string]policyinfo.Traits{
+		"blocklist": {Guard: policyinfo.PartialGuard, KeepsRequest: true},
+		"opaque":    {Opaque: true},
+	} {
+		policyinfo.Register(policyinfo.Entry{Policy: policyinfo.Policy{Name: name}, Traits: func(json.RawMessage) policyinfo.Traits { return traits }})
+	}
 	for _, name := range []string{"login", "address", "compress", "rewrite"} {
 		policyinfo.Register(policyinfo.Entry{Policy: policyinfo.Policy{Name: name}, Traits: func(options json.RawMessage) policyinfo.Traits {
 			if name == "compress" || name == "rewrite" || bytes.Contains(options, []byte("optional")) {
-				return policyinfo.Traits{Guard: policyinfo.NoGuard, NeverRejects: name != "login", KeepsRequest: name != "rewrite", RewritesPath: name == "rewrite"}
+				return policyinfo.Traits{Guard: policyinfo.NoGuard, Identifies: name == "login", NeverRejects: name != "login", KeepsRequest: name != "rewrite", RewritesPath: name == "rewrite"}
 			}
-			return policyinfo.Traits{Guard: policyinfo.KnownGuard, Admits: true, KeepsRequest: true, Access: policyinfo.Access{Allow: []string{"allow"}}}
+			return policyinfo.Traits{Guard: policyinfo.KnownGuard, Admits: true, Identifies: name == "login", KeepsRequest: true, Access: policyinfo.Access{Allow: []string{"allow"}}}
 		}})
 	}
 }
 
 // ParseChanges reads changes between semicolons: "route ns/name GET,PUT /a,/b step…", "service s step…",
 // "namespace n step…", "domain ns/name pattern…", "module m hook" and "-kind name". A step is a policy or JSON;
-// ">s" sets the service, "+m" the entry module, "strip" stripPath, and "strict" strictPaths; "@a,b" sets the hosts, "?c"
-// the condition, and "=/x" the rewrite of a route.
+// ">s" sets the service, "+m" the entry module, "strip" stripPath, "strict" strictPaths, "deny" denyByDefault, and
+// "public" public; "@a,b" sets the hosts, "?c" the condition, and "=/x" the rewrite of a route.
 func ParseChanges(text string) (changes []change.Change) {
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ';' }) {
 		words := strings.Fields(line)
@@ -69,7 +76,9 @@ func ParseChanges(text string) (changes []change.Change) {
 				steps = append(steps, arg)
 			case arg == "strip":
 				route.StripPath = true
-			case arg != "strict":
+			case arg == "public":
+				route.Public = true
+			case arg != "strict" && arg != "deny":
 				steps = append(steps, `{"`+arg+`":{}}`)
 			}
 		}
@@ -81,7 +90,7 @@ func ParseChanges(text string) (changes []change.Change) {
 		case "service":
 			c.Object = &resource.Service{Name: name, Namespace: ns, URLs: []string{"http://a"}, Use: route.Use}
 		case "namespace":
-			c.Object = &resource.Namespace{Name: name, Use: route.Use, StrictPaths: slices.Contains(args, "strict")}
+			c.Object = &resource.Namespace{Name: name, Use: route.Use, StrictPaths: slices.Contains(args, "strict"), DenyByDefault: slices.Contains(args, "deny")}
 		case "domain":
 			c = Domain(ns, name, 0, args...)
 		case "module":

@@ -15,8 +15,9 @@ type Report struct {
 type Namespace struct {
 	Name string `json:"name"`
 	// Hosts are the patterns of its domains, and * if it gets the hosts that no domain has.
-	Hosts       []string `json:"hosts"`
-	StrictPaths bool     `json:"strictPaths"`
+	Hosts         []string `json:"hosts"`
+	StrictPaths   bool     `json:"strictPaths"`
+	DenyByDefault bool     `json:"denyByDefault"`
 }
 
 // The values of [Endpoint.Access].
@@ -29,6 +30,8 @@ const (
 	Conditional = "conditional"
 	// Guarded endpoints have a guard that always runs.
 	Guarded = "guarded"
+	// Denied endpoints get 403 from denyByDefault for all requests.
+	Denied = "denied"
 )
 
 // Endpoint is one path pattern of a route.
@@ -44,8 +47,14 @@ type Endpoint struct {
 	Route   string  `json:"route"`
 	Service string  `json:"service,omitempty"`
 	Guards  []Guard `json:"guards"`
+	// Public is the field of the route.
+	Public bool `json:"public,omitempty"`
+	// Denial is set if denyByDefault rejects requests whatever their credentials, or would if the namespace had it.
+	Denial *Denial `json:"denial,omitempty"`
 	// SharesServiceWith names a guarded route with the same service, if this route has no known guard.
 	SharesServiceWith string `json:"sharesServiceWith,omitempty"`
+	// SharedService is that service, if a step such as mirror names it.
+	SharedService string `json:"sharedService,omitempty"`
 	// Bypass is set if strictPaths is off and would protect this endpoint.
 	Bypass *Bypass `json:"bypass,omitempty"`
 }
@@ -57,6 +66,16 @@ type Guard struct {
 	When string `json:"when,omitempty"`
 	// Unknown is true if the step may admit everyone.
 	Unknown bool `json:"unknown,omitempty"`
+	// Partial is true if the step admits everyone but some clients, as a list of denied addresses does.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// Denial says which requests of a route denyByDefault rejects.
+type Denial struct {
+	// All is false if that depends on the conditions of steps.
+	All bool `json:"all"`
+	// Reason includes the fix.
+	Reason string `json:"reason"`
 }
 
 // Bypass is another spelling of a guarded path, which goes to a route without one of the guards.

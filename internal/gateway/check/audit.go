@@ -1,15 +1,16 @@
 package check
 
 import (
-	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -27,50 +28,63 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 	report.Candidate = slices.ContainsFunc(t.Candidates(), func(c *gateway.Candidate) bool {
 		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
 	})
+	known, program := classes{}, storedPrograms(func(modules []*resource.Module) (*js.Program, error) {
+		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().Limits)
+	})
 	for _, name := range slices.Sorted(maps.Keys(t.Namespaces)) {
 		if n := t.Namespaces[name]; selected(name) {
 			own := append([]string{}, hosts[name]...)
 			slices.Sort(own)
-			report.Namespaces = append(report.Namespaces, audit.Namespace{Name: name, Hosts: slices.Compact(own), StrictPaths: n.Resource.StrictPaths})
-			report.Endpoints = append(report.Endpoints, auditNamespace(n)...)
+			report.Namespaces = append(report.Namespaces, audit.Namespace{
+				Name: name, Hosts: slices.Compact(own), StrictPaths: n.Resource.StrictPaths, DenyByDefault: n.Resource.DenyByDefault,
+			})
+			report.Endpoints = append(report.Endpoints, known.audit(n, program)...)
 		}
 	}
-	order := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded}
+	order := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded, audit.Denied}
 	slices.SortStableFunc(report.Endpoints, func(a, b audit.Endpoint) int {
 		return slices.Index(order, a.Access) - slices.Index(order, b.Access)
 	})
 	return report
 }
 
-// auditNamespace returns the endpoints of the namespace, sorted by path.
-func auditNamespace(n *gateway.Namespace) (endpoints []audit.Endpoint) {
-	known := func(g router.Guard) bool { return g.Known }
+// audit returns the endpoints of the namespace, sorted by path.
+func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
 	names := slices.Sorted(maps.Keys(n.Routes))
 	guarded := map[string]string{} // a guarded route for each service
 	for _, name := range slices.Backward(names) {
-		if p := n.Routes[name]; p.Service != nil && slices.ContainsFunc(p.Guards, known) {
+		if p := n.Routes[name]; p.Service != nil && len(c.admitting(p.Route)) > 0 {
 			guarded[p.Resource.Service] = name
 		}
 	}
+	avoids := func(p, other *router.Route) bool {
+		return !c.closed(other) && slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
+	}
 	for _, name := range names {
-		p := n.Routes[name]
-		e := audit.Endpoint{Access: accessOf(p.Guards), Namespace: n.Resource.Name, Methods: p.Resource.Methods, Route: name, Service: p.Resource.Service, Guards: []audit.Guard{}}
-		e.Hosts, e.When = p.Resource.Hosts, p.Resource.When
-		for _, g := range p.Guards {
-			e.Guards = append(e.Guards, audit.Guard{Name: g.String(), When: g.When, Unknown: !g.Known})
+		p := n.Routes[name].Route
+		e := audit.Endpoint{
+			Access: c.accessOf(p), Namespace: n.Resource.Name, Hosts: p.Resource.Hosts, Methods: p.Resource.Methods, When: p.Resource.When,
+			Route: name, Service: p.Resource.Service, Public: p.Resource.Public, Guards: []audit.Guard{},
 		}
-		if !slices.ContainsFunc(p.Guards, known) {
+		for _, g := range p.Guards {
+			e.Guards = append(e.Guards, audit.Guard{Name: g.String(), When: g.When, Unknown: !c.certain(p, g), Partial: g.Known && !c.admits(p, g)})
+		}
+		if d := c.denialOf(p, program); d.reason != "" {
+			if e.Denial = (&audit.Denial{All: d.all, Reason: d.reason}); d.all && p.NeedsGuard() {
+				e.Access = audit.Denied
+			}
+		}
+		if e.Access == audit.Public || e.Access == audit.Unknown {
 			e.SharesServiceWith = guarded[e.Service]
-			for _, ref := range detours(p.Resource) {
-				e.SharesServiceWith = cmp.Or(e.SharesServiceWith, guarded[ref.Target.Name])
+			for _, ref := range resource.ServiceUses(p.Resource) {
+				if other := guarded[ref.Target.Name]; e.SharesServiceWith == "" && other != "" {
+					e.SharesServiceWith, e.SharedService = other, ref.Target.Name
+				}
 			}
 		}
 		for i, path := range p.Resource.Paths {
-			e.Path, e.Bypass = path, nil
-			for _, host := range p.HostKeys() {
-				if e.Bypass = bypass(n, endpoint{p.Route, i, host}); e.Bypass != nil {
-					break
-				}
+			if e.Path = path; !n.Resource.StrictPaths && len(p.Guards) > 0 {
+				e.Bypass = bypass(n.Router, p, i, avoids)
 			}
 			endpoints = append(endpoints, e)
 		}
@@ -79,65 +93,14 @@ func auditNamespace(n *gateway.Namespace) (endpoints []audit.Endpoint) {
 	return endpoints
 }
 
-func accessOf(guards []router.Guard) string {
-	access := audit.Public
-	for _, g := range guards {
-		switch {
-		case g.Known && g.When == "":
-			return audit.Guarded
-		case g.Known:
-			access = audit.Conditional
-		case access == audit.Public:
-			access = audit.Unknown
-		}
+func (c classes) accessOf(p *router.Route) string {
+	switch {
+	case p.Guarded:
+		return audit.Guarded
+	case len(c.admitting(p)) > 0:
+		return audit.Conditional
+	case slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return !g.Known }):
+		return audit.Unknown
 	}
-	return access
-}
-
-// bypass looks for a spelling of the endpoint's path that avoids a guard unless strictPaths is set.
-func bypass(n *gateway.Namespace, p endpoint) *audit.Bypass {
-	if n.Resource.StrictPaths || len(p.route.Guards) == 0 {
-		return nil
-	}
-	paths, budget := overlap.Path(p.pattern()), overlap.Budget(10*patternBudget)
-	q := router.Probe{Host: p.host, When: [2]string{p.route.Resource.When}}
-	for _, method := range p.route.Resource.Methods {
-		example, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set { return p.rival(n.Router, q, method, path) })
-		if !ok {
-			continue
-		}
-		methods := []string{method}
-		if p.route.Resource.AnyMethod() {
-			methods = slices.Concat(resource.Methods, n.Router.Methods)
-		}
-		for _, spelling := range laxSpellings(example) {
-			for _, method := range methods {
-				other := n.Router.Find(q, method, spelling)
-				if other != nil && slices.ContainsFunc(p.route.Guards, func(g router.Guard) bool { return !other.Route.Enforces(g) }) {
-					return &audit.Bypass{Path: spelling, Route: other.Route.Resource.Name}
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// laxSpellings returns paths that some frameworks treat as the given one.
-func laxSpellings(path string) (all []string) {
-	segments := strings.Split(path, "/")
-	for i, segment := range segments[1:] {
-		for _, other := range []string{strings.ToUpper(segment), strings.ToLower(segment), segment + ";x"} {
-			if other != segment {
-				segments[i+1] = other
-				all = append(all, strings.Join(segments, "/"))
-			}
-		}
-		segments[i+1] = segment
-	}
-	if trimmed, ok := strings.CutSuffix(path, "/"); !ok {
-		all = append(all, path+"/")
-	} else if trimmed != "" {
-		all = append(all, trimmed)
-	}
-	return all
+	return audit.Public
 }

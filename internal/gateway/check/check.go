@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
@@ -29,8 +30,10 @@ var checks = []func(*checker){
 	(*checker).checkUsage,
 	(*checker).stepWarnings,
 	(*checker).missingServices,
+	(*checker).draftChanges,
+	(*checker).checkDenials, // needs the programs
 	(*checker).detourWarnings,
-	(*checker).exposureWarnings, // needs the programs, and skips a change that has errors
+	(*checker).exposureWarnings, // skips a change that has errors
 	(*checker).hostWarnings,
 	(*checker).closingWarnings,
 	(*checker).domainWarnings,
@@ -67,6 +70,11 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 		check(c)
 	}
 	return c.warnings, errors.Join(c.errs...)
+}
+
+// confined reports whether the caller must learn nothing about other namespaces.
+func (c *checker) confined() bool {
+	return slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Confined })
 }
 
 func (c *checker) warn(format string, args ...any) {
@@ -125,6 +133,7 @@ type checker struct {
 	bad      map[resource.Key]bool        // modules that have errors of their own
 	programs map[routeEntry]*js.Program   // of the touched routes
 	alone    map[resource.Key]*js.Program // of the modules of shared
+	exposure *exposure                    // the namespaces as the changes leave them
 	warnings []string
 	errs     []error
 }

@@ -3,44 +3,46 @@ package check
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// detours lists the services from which the steps of a resource get responses in place of the route's.
-func detours(holder resource.PolicyHolder) []resource.Reference {
-	return slices.DeleteFunc(resource.ServiceUses(holder), func(ref resource.Reference) bool { return !strings.Contains(ref.Field, ".models.") })
-}
-
-// detourWarnings reports the guards and token limits of a service that a changed resource skips by naming it in a step.
+// detourWarnings reports the guards and token limits of a service that requests skip, because a step such as llm or mirror
+// names the service. It covers the changed resources, and the stored routes that name a service whose steps change.
 func (c *checker) detourWarnings() {
-	var changed map[resource.Key]resource.PolicyHolder
 	for _, run := range c.runs {
-		for _, ref := range detours(run.of) {
-			if changed == nil {
-				changed = make(map[resource.Key]resource.PolicyHolder, len(c.changes))
-				for _, ch := range c.changes {
-					changed[ch.Target()], _ = ch.Object.(resource.PolicyHolder)
-				}
-			}
-			service, ok := changed[ref.Target]
-			if !ok {
-				service = storedHolder(c.table, ref.Target)
-			}
-			if service == nil {
+		for _, ref := range resource.ServiceUses(run.of) {
+			c.detourWarning(run.of.Key(), run.steps, ref)
+		}
+	}
+	for _, d := range c.exposure.drafts() {
+		if len(d.services) == 0 {
+			continue
+		}
+		for _, name := range d.names(func(r *resource.Route) bool { return bytes.Contains(r.Use, []byte(`"service"`)) }) {
+			p := d.route(name)
+			if p == nil || c.changed[p.Resource.Key()] {
 				continue
 			}
-			for _, step := range service.Steps() {
-				traits := policyinfo.TraitsOf(step.Policy, step.Options)
-				if (traits.Guard != policyinfo.NoGuard || traits.NeedsUsage) && !slices.ContainsFunc(run.steps, func(own resource.Step) bool {
-					return own.Policy == step.Policy && own.Module == step.Module && own.When == step.When && bytes.Equal(own.Options, step.Options)
-				}) {
-					c.warn("%s %s: %s: requests reach service %s without its step %s: list that step here too",
-						run.of.Key().Kind, run.of.Key().Name, ref.Field, ref.Target.Name, step.Policy+step.Module)
+			for _, ref := range resource.ServiceUses(p.Resource) {
+				if d.services[ref.Target.Name] != nil {
+					c.detourWarning(p.Resource.Key(), p.Steps, ref)
 				}
 			}
+		}
+	}
+}
+
+func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref resource.Reference) {
+	service := c.exposure.draft(ref.Target.Namespace).service(ref.Target.Name)
+	if service == nil {
+		return
+	}
+	for _, step := range service.Steps() {
+		traits := c.exposure.traitsOf(asGuard(step))
+		if (traits.Guard != policyinfo.NoGuard || traits.NeedsUsage) && !slices.ContainsFunc(steps, func(own resource.Step) bool { return asGuard(own) == asGuard(step) }) {
+			c.warn("%s %s: %s: requests reach service %s without its step %s: list that step here too", of.Kind, of.Name, ref.Field, ref.Target.Name, step.Policy+step.Module)
 		}
 	}
 }

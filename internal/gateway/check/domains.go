@@ -24,9 +24,9 @@ func (c *checker) hostWarnings() {
 			n := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
 			switch {
 			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
-			case c.table.Domains.Find(host.Text) != nil && n != nil:
+			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined:
 				c.warn("route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i], n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name)
-			case c.table.Domains.Owners[route.Namespace]:
+			case c.table.Domains.Find(host.Text) != nil && n != nil, c.table.Domains.Owners[route.Namespace]:
 				c.warn("route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i])
 			}
 		}
@@ -55,7 +55,7 @@ func (c *checker) closingWarnings() {
 	}
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
-		if ok && (d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace) {
+		if ok && (d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace && !ch.Confined) {
 			c.warn("domain %s is the first in the namespace %s, which no longer serves other hosts: they get 404 unless a lower-priority domain with the pattern * matches them",
 				d.Name, open.Resource.Name)
 			return

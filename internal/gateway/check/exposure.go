@@ -11,7 +11,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 const (
@@ -28,13 +27,13 @@ const (
 type exposure struct {
 	before   *gateway.Table
 	after    map[string]*draft // by namespace
-	modules  moduleGuards
+	programs programs
 	budget   overlap.Budget
 	funded   map[*router.Route]bool
 	openings []opening
 
 	// Caches.
-	traits   map[router.Guard]policyinfo.Traits
+	classes
 	loosened map[[2]router.Guard][]string
 }
 
@@ -47,30 +46,53 @@ type opening struct {
 	paths    func() string // called only for the openings that are listed
 }
 
-// exposureWarnings reports the requests for which the changes remove a guard.
+func newExposure(before *gateway.Table, programs programs) *exposure {
+	return &exposure{
+		before: before, after: map[string]*draft{}, programs: programs, budget: baseBudget,
+		funded: map[*router.Route]bool{}, classes: classes{}, loosened: map[[2]router.Guard][]string{},
+	}
+}
+
+// draftChanges prepares the namespaces as the changes leave them, for the checks that follow.
+func (c *checker) draftChanges() {
+	c.exposure = newExposure(c.table, c.routePrograms())
+	c.exposure.readChanges(c.changes, c.routes)
+	for _, holder := range c.shared {
+		if slices.ContainsFunc(resource.ModuleUses(holder), func(ref resource.Reference) bool { return c.changed[ref.Target] }) {
+			c.exposure.readModuleChange(holder)
+		}
+	}
+}
+
+// drafts returns the namespaces that change and are not deleted, by name.
+func (e *exposure) drafts() (all []*draft) {
+	for _, name := range slices.Sorted(maps.Keys(e.after)) {
+		if d := e.after[name]; d.res != nil {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// exposureWarnings reports the requests for which the changes remove a guard, or that avoid a new one.
 func (c *checker) exposureWarnings() {
 	if len(c.errs) > 0 {
 		return
 	}
-	e := &exposure{
-		before: c.table, after: map[string]*draft{}, modules: c.moduleGuards(), budget: baseBudget,
-		funded: map[*router.Route]bool{}, traits: map[router.Guard]policyinfo.Traits{}, loosened: map[[2]router.Guard][]string{},
-	}
-	e.readChanges(c.changes, c.routes)
-	for _, holder := range c.shared {
-		if slices.ContainsFunc(resource.ModuleUses(holder), func(ref resource.Reference) bool { return c.changed[ref.Target] }) {
-			e.readModuleChange(holder)
-		}
-	}
+	e := c.exposure
 	var lax []string
-	for _, name := range slices.Sorted(maps.Keys(e.after)) {
-		if d := e.after[name]; d.base != nil && d.res != nil {
-			e.compareNamespace(d)
-			if losesStrictPaths(d.base, d) {
-				lax = append(lax, "namespace "+name)
-			}
+	for _, d := range e.drafts() {
+		e.compareNamespace(d)
+		c.bypassWarning(d)
+		if d.base != nil && losesStrictPaths(d.base, d) {
+			lax = append(lax, "namespace "+d.res.Name)
+		}
+		if d.base != nil && d.base.Resource.DenyByDefault && !d.res.DenyByDefault {
+			c.warn("namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public", d.res.Name)
 		}
 	}
+	c.canaryWarnings()
+	own, ownLax := len(e.openings), len(lax)
 	for _, move := range e.hostMoves(c.changes, !c.options.NoDefault) {
 		from, to := c.table.Namespaces[move.from], e.draft(move.to)
 		if from == nil || to.res == nil || !e.budget.Spend(len(from.Routes)) {
@@ -81,8 +103,12 @@ func (c *checker) exposureWarnings() {
 			lax = append(lax, "host "+move.examples[0].host)
 		}
 	}
+	if (len(e.openings) > own || len(lax) > ownLax) && c.confined() {
+		e.openings, lax = e.openings[:own], lax[:ownLax]
+		c.warn("this change may admit more clients: hosts move between namespaces; a token for all namespaces sees the details")
+	}
 	c.warnings = append(c.warnings, e.describe()...)
-	if lax != nil {
+	if len(lax) > 0 {
 		c.warn("%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard", abbreviate(lax))
 	}
 	if e.budget.Exhausted() && hasGuards(c.table) {
@@ -103,13 +129,16 @@ func hasGuards(t *gateway.Table) bool {
 
 // compareNamespace finds the openings within a namespace.
 func (e *exposure) compareNamespace(d *draft) {
+	e.checkRewrites(d)
+	if d.base == nil {
+		return
+	}
 	var removed, added []*router.Route
 	for _, name := range d.affected() {
 		from, to := d.stored(name), d.route(name)
-		e.checkRewrite(d, from, to)
 		e.checkCondition(from, to)
 		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
-			if lost := e.lost(from, to); lost.text != "" {
+			if lost := e.lost(from, to, handover{acknowledged: d.publishes(to)}); lost.text != "" {
 				e.openRoute(lost, to)
 			}
 			continue
@@ -140,7 +169,10 @@ var readsClient = regexp.MustCompile(`client_ip|remote|tls[._]client|http\.auth\
 // checkCondition records an opening if a route's condition changes that has selected clients by who they are. from and
 // to may be nil.
 func (e *exposure) checkCondition(from, to *router.Route) {
-	if from != nil && to != nil && from.Resource.When != to.Resource.When && readsClient.MatchString(from.Resource.When) {
+	if from == nil || to == nil || from.Resource.When == to.Resource.When || !readsClient.MatchString(from.Resource.When) {
+		return
+	}
+	if published := to.Resource.Public && !from.Resource.Public; !published || readsClient.MatchString(to.Resource.When) {
 		e.openRoute(loss{text: "may admit more clients: the route's condition on the client has changed"}, to)
 	}
 }
@@ -150,7 +182,7 @@ func (e *exposure) compareHost(move *hostMove, from *gateway.Namespace, to *draf
 	if added := to.allRoutes(); len(added) > 0 {
 		var guarded []*router.Route
 		for _, p := range from.Routes {
-			if len(p.Guards) > 0 {
+			if len(p.Guards) > 0 || denies(p.Route) {
 				guarded = append(guarded, p.Route)
 			}
 		}

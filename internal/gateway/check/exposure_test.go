@@ -39,6 +39,7 @@ func TestExposure(t *testing.T) {
 		shared  = "route g GET /g login >s;"
 		leads   = " may admit more clients: its rewritten path can lead to what route g guards with login (route a)"
 		checker = "module m requestModifier;"
+		handler = "module m requestHandler;"
 		tenants = "namespace n; route n/b * /*;" + a + "login"
 		moved   = " no longer requires login (route n/b now takes it from route default/a)"
 	)
@@ -71,7 +72,7 @@ func TestExposure(t *testing.T) {
 		"rewrite before a condition": {a + when, a + "rewrite " + when, weaker + "the request may be rewritten differently before login (route a)"},
 		"harmless steps around it":   {a + when, a + "compress address " + when + " rewrite", ""},
 		"unchanged module before it": {"module m responseModifier;" + a + `{"module":"m"} ` + when, "namespace default compress", ""},
-		"step moved before a guard":  {a + "login other", a + "other login", weaker + "other now runs before login (route a)"},
+		"step moved before a guard":  {a + "login other", a + "other login", weaker + "other now runs before login, and may admit more clients: authentication differs before other, which may depend on it (route a)"},
 		"list widened":               {a + `{"address":{"allow":"a"}}`, a + `{"address":{"allow":["a","b"]}}`, weaker + "address differs in allow (route a)"},
 		"list narrowed":              {a + `{"address":{"allow":["a","b"]}}`, a + `{"address":{"allow":"a"}}`, ""},
 
@@ -89,6 +90,52 @@ func TestExposure(t *testing.T) {
 		"already public":            {"route a * /* login; route c * /c/*", "route b GET /c/{id}", ""},
 		"partial overlap":           {"route a GET /{t}/admin login", "route b GET /b/{page}", `GET /b/{page}, for example "/b/admin",` + taken},
 		"disjoint constraints":      {"route a GET /{id:[0-9]+} login", "route b GET /{name:[a-z]+}", ""},
+
+		"fixed rewrite elsewhere":      {shared, a + ">s =/status", ""},
+		"rewrite below a prefix":       {"route g * /admin/* login >s", "route a GET /a/* >s =/manual/{*}", ""},
+		"rewrite beside a parameter":   {"route g * /{t}/admin login >s", a + ">s =/status", ""},
+		"rewrite in another case":      {shared, a + ">s =/G/", "GET /a" + leads},
+		"rewrite with escaped slashes": {"route g * /u/{id}/keys login >s", "route a GET /a/{id} >s =/u/{id}", "GET /a/{id}" + leads},
+		"rewrite with merged slashes":  {"route g * /u/keys login >s", "route a GET /a/{id} >s =/u/{id}/keys", "GET /a/{id}" + leads},
+		"both routes rewrite":          {"route g GET /g login >s =/inner", a + ">s =/inner", "GET /a" + leads},
+		"rewrite in the same change":   {"service t", shared + "route a GET /a/* strip >s", "GET /a/*" + leads},
+		"guard after the rewrite":      {"route a GET /a/* strip >s", shared, "GET /a/*" + leads},
+		"rewrite in a new namespace":   {"service t", "namespace n; service n/s; route n/g GET /g login >s; route n/a GET /a/* strip >s", "GET /a/*" + strings.Replace(leads, "route a", "route n/a", 1)},
+		"a known rewrite":              {shared + "route a GET /a/* strip >s", "route a GET /a/* strip compress >s; route h GET /h login", ""},
+
+		"made public":                    {a + "login", a + "public", ""},
+		"public route added":             {"route a * /api/* login", "route b GET /api/orders public", ""},
+		"public route gets a path":       {a + "login; route c * /c/* login; route b GET /b public", "route b GET /b,/c/x public", ""},
+		"renamed and made public":        {a + "login", "-route a; route b GET /a public", ""},
+		"public, condition removed":      {a + "?client_ip('::1')", a + "public", ""},
+		"public, fixed rewrite":          {shared, a + "public >s =/g", ""},
+		"public, open rewrite":           {shared + "route a GET /a/* login strip >s", "route a GET /a/* public strip >s", "GET /a/*" + leads},
+		"public before":                  {a + "login public", a + "public", lost},
+		"public, but only weakened":      {a + "login", a + "public " + when, weaker + "login now has a condition (route a)"},
+		"falls to a public route":        {a + "login; route b * /* public", "-route a", "GET /a" + taken},
+		"falls to a new public route":    {a + "login", "-route a; route b * /* public", "GET /a" + taken},
+		"host moves to a public route":   {"namespace n; route n/b * /* public;" + a + "login", "domain n/d a.io", "GET /a on a.io" + moved},
+		"public, but a forgeable header": {"route a * /* login identify >s", "route b GET /b public >s", "GET /b no longer requires a verified X-User (route b now takes it from route a)"},
+
+		"authentication moves behind a condition": {
+			`namespace default login;` + a + `{"address":{},"when":"{http.auth.user.plan}=='free'"} >s`, "namespace default; service s login",
+			weaker + "authentication differs before address, which may depend on it (route a)",
+		},
+		"authentication moves behind a module": {
+			checker + a + `login {"module":"m"} >s`, a + `{"module":"m"} >s; service s login`,
+			weaker + "module m now runs before login, and may admit more clients: authentication differs before module m, which may depend on it (route a)",
+		},
+		"authentication moves behind a path condition": {a + `login {"address":{},"when":"path('/a')"}`, a + `{"address":{},"when":"path('/a')"} login`, ""},
+		"authentication added before a module":         {checker + a + "+m", a + "login +m", ""},
+		"optional authentication widened": {
+			a + `{"login":{"optional":true,"issuer":"a"}}`, a + `{"login":{"optional":true,"issuer":"b"}}`, weaker + "login differs in issuer (route a)",
+		},
+
+		"blocking handler deleted":   {handler + a + "+m; route b * /* >s", "-route a", "GET /a is no longer checked by module m, which may be a guard (route b now takes it from route a)"},
+		"handler gets a service":     {handler + a + "+m", a + "+m >s", "GET /a is no longer checked by module m, which may be a guard (route a)"},
+		"handler's route is renamed": {handler + a + "+m", "-route a; route b GET /a +m", ""},
+		"handler beside a handler":   {handler + "module n requestHandler; route a * /* +m", "route b GET /b +n", ""},
+		"declared guard removed":     {checker + a + `{"module":"m","guard":true}`, a, "GET /a no longer requires module m (route a)"},
 
 		"rewrite added":                 {shared + a + ">s", a + "rewrite >s", "GET /a" + leads},
 		"new route with stripPath":      {shared, "route a GET /a/* strip >s", "GET /a/*" + leads},

@@ -8,6 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -15,12 +16,11 @@ import (
 type draft struct {
 	base     *gateway.Namespace           // nil if the namespace is new
 	res      *resource.Namespace          // nil if it is deleted
-	newUse   bool                         // whether its own steps change
+	newUse   bool                         // whether its own steps or denyByDefault change
 	services map[string]*resource.Service // those whose steps change
 	routes   map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
 	drafted  map[string]*router.Route
-
-	serviceGuards map[string][]guardedRoute // see guardsOfService
+	classes  classes
 }
 
 func (e *exposure) draft(name string) *draft {
@@ -28,7 +28,7 @@ func (e *exposure) draft(name string) *draft {
 	if d == nil {
 		d = &draft{
 			base: e.before.Namespaces[name], services: map[string]*resource.Service{},
-			routes: map[string]*resource.Route{}, drafted: map[string]*router.Route{},
+			routes: map[string]*resource.Route{}, drafted: map[string]*router.Route{}, classes: e.classes,
 		}
 		if d.base != nil {
 			d.res = d.base.Resource
@@ -44,7 +44,7 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 		switch obj := c.Object.(type) {
 		case *resource.Namespace:
 			d := e.draft(obj.Name)
-			d.res, d.newUse = obj, d.base == nil || !bytes.Equal(d.base.Resource.Use, obj.Use)
+			d.res, d.newUse = obj, d.base == nil || !bytes.Equal(d.base.Resource.Use, obj.Use) || d.base.Resource.DenyByDefault != obj.DenyByDefault
 		case *resource.Service:
 			d := e.draft(obj.Namespace)
 			if old := d.service(obj.Name); old == nil || !bytes.Equal(old.Use, obj.Use) {
@@ -133,7 +133,7 @@ func (d *draft) route(name string) *router.Route {
 	if s := d.service(route.Service); s != nil {
 		steps = append(steps, s.Steps()...)
 	}
-	d.drafted[name] = draftRoute(route, steps)
+	d.drafted[name] = draftRoute(route, steps, d.res.DenyByDefault)
 	return d.drafted[name]
 }
 
@@ -143,4 +143,27 @@ func (d *draft) stored(name string) *router.Route {
 		return nil
 	}
 	return d.base.Routes[name].Route
+}
+
+// publishes reports whether the change sets public on a route of the draft.
+func (d *draft) publishes(p *router.Route) bool {
+	stored := d.stored(p.Resource.Name)
+	return p.Resource.Public && (stored == nil || !stored.Resource.Public)
+}
+
+// namespace returns as much of the draft's compiled form as an analysis needs. It takes time for each route.
+func (d *draft) namespace() *gateway.Namespace {
+	n := &gateway.Namespace{Resource: d.res, Routes: map[string]*gateway.Route{}, Services: map[string]*upstream.Service{}}
+	routes := map[string]*router.Route{}
+	for _, p := range d.allRoutes() {
+		routes[p.Resource.Name], n.Routes[p.Resource.Name] = p, &gateway.Route{Route: p}
+	}
+	if d.base != nil {
+		maps.Copy(n.Services, d.base.Services)
+	}
+	for name, s := range d.services {
+		n.Services[name] = &upstream.Service{Resource: s}
+	}
+	n.Router = routerOf(routes)
+	return n
 }

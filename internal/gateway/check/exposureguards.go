@@ -2,13 +2,11 @@ package check
 
 import (
 	"cmp"
-	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -21,53 +19,136 @@ type loss struct {
 	known bool   // whether a known guard is among them
 }
 
-// lost compares the guards of a stored route with those of a draft's route. If they hold, it compares the identity
-// headers, which the same service still trusts.
-func (e *exposure) lost(from, to *router.Route) (l loss) {
+// handover says how requests get from a stored route to a draft's route.
+type handover struct {
+	acknowledged bool // the change declares them public, so guards may be absent, but not weaker
+	vacated      bool // another route gets them because theirs is deleted or changed
+}
+
+// lost compares the guards of a stored route with those of a draft's route. If they hold, it compares the identities,
+// which the same service still trusts.
+func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
+	if e.closed(to) {
+		return l
+	}
 	var phrases []string
-	for i, g := range from.Guards {
-		phrase := e.weakening(from, i, to)
-		if phrase != "" && !slices.Contains(phrases, phrase) && (g.Module == "" || e.modules.before(from, g)) {
-			phrases, l.known = append(phrases, phrase), l.known || g.Known
+	add := func(phrase string, known bool) {
+		if phrase != "" && !slices.Contains(phrases, phrase) {
+			phrases, l.known = append(phrases, phrase), l.known || known
 		}
 	}
-	if phrases == nil && to.Resource.Service != "" && from.Resource.Service == to.Resource.Service && from.Resource.Namespace == to.Resource.Namespace {
+	for i, g := range from.Guards {
+		phrase, kept := e.weakening(from, i, to)
+		known := e.certain(from, g)
+		switch {
+		case kept && phrase == "", !kept && how.acknowledged:
+		case g.Module != "" && !intercepts(e.programs.before(from, g.Module), g) && (kept || g.Options != "" || !e.stopsResponding(from, to, how)):
+		case kept:
+			add("may admit more clients: "+phrase, known)
+		case known:
+			add("no longer requires "+g.String(), true)
+		default:
+			add("is no longer checked by "+g.String()+", which may be a guard", false)
+		}
+	}
+	if denies(from) && !to.NeedsGuard() && !to.Guarded && !how.acknowledged {
+		add("no longer gets 403 from denyByDefault", true)
+	}
+	sameService := to.Resource.Service != "" && from.Resource.Service == to.Resource.Service && from.Resource.Namespace == to.Resource.Namespace
+	if phrases == nil && sameService {
 		for _, g := range from.Protections[len(from.Guards):] {
-			if phrase := "no longer requires " + g.String(); !to.Enforces(g) && !slices.Contains(phrases, phrase) {
-				phrases = append(phrases, phrase)
+			if !to.Enforces(g) {
+				add("no longer requires "+g.String(), false)
 			}
 		}
+	}
+	if phrases == nil && (sameService || from.Resource.Key() == to.Resource.Key()) {
+		add(e.newIdentities(from, to), true)
 	}
 	l.text = strings.Join(phrases, ", and ")
 	return l
 }
 
-// weakening says how the i-th guard of from is weaker in to, or returns "" if it is not. It never quotes
+// stopsResponding reports whether requests get past the requestHandler of a route, which may have blocked them. That
+// is not so if the change itself puts another handler, or a new guarded route, in its place.
+func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
+	old, next := from.Resource, to.Resource
+	if old.Service != "" || len(old.Modules) == 0 || to.Guarded && !how.vacated && old.Key() != next.Key() {
+		return false
+	}
+	if next.Service == "" && (!how.vacated || old.Namespace == next.Namespace && len(next.Modules) > 0 && next.Modules[0] == old.Modules[0]) {
+		return false
+	}
+	prog := e.programs.before(from, old.Modules[0])
+	return prog == nil || prog.Has(hook.RequestHandler)
+}
+
+// newIdentities says how to accepts credentials that the optional authentication of from rejects, or returns "".
+func (e *exposure) newIdentities(from, to *router.Route) string {
+	before := e.identifiers(from.Steps)
+	for _, g := range before {
+		if e.traitsOf(g).Admits {
+			continue
+		}
+		for _, h := range e.identifiers(to.Steps) {
+			shared := func(name string) bool {
+				return slices.ContainsFunc(e.traitsOf(g).IdentityHeaders, func(own string) bool { return strings.EqualFold(own, name) })
+			}
+			switch {
+			case slices.ContainsFunc(before, func(old router.Guard) bool { return old.Policy == h.Policy && e.loosening(old, h) == nil }):
+			case g.Policy == h.Policy:
+				return "may admit more clients: " + g.String() + " differs in " + abbreviate(e.loosening(g, h))
+			case slices.ContainsFunc(e.traitsOf(h).IdentityHeaders, shared):
+				return "may admit more clients: " + h.String() + " now sets an identity header of " + g.String()
+			}
+		}
+	}
+	return ""
+}
+
+// identifiers returns the steps that authenticate clients.
+func (e *exposure) identifiers(steps []resource.Step) (found []router.Guard) {
+	for _, step := range steps {
+		if g := asGuard(step); e.traitsOf(g).Identifies {
+			found = append(found, g)
+		}
+	}
+	return found
+}
+
+// loosening returns the options in which h may admit more clients than g.
+func (e *exposure) loosening(g, h router.Guard) []string {
+	if g.Options == h.Options {
+		return nil
+	}
+	names, ok := e.loosened[[2]router.Guard{g, h}]
+	if !ok { // many routes can inherit one long list
+		names = e.traitsOf(h).Access.Loosened(g.Options, h.Options)
+		e.loosened[[2]router.Guard{g, h}] = names
+	}
+	return names
+}
+
+// weakening reports whether to has the i-th guard of from, and why it is weaker there, or "". It never quotes
 // options, which can be long or confidential.
-func (e *exposure) weakening(from *router.Route, i int, to *router.Route) (phrase string) {
+func (e *exposure) weakening(from *router.Route, i int, to *router.Route) (reason string, kept bool) {
 	g := from.Guards[i]
 	for j, h := range to.Guards {
 		if h.Policy != g.Policy || h.Module != g.Module || g.Known && !h.Known {
 			continue
 		}
-		if g.Module != "" && (from.Resource.Namespace != to.Resource.Namespace || !e.modules.after(to, h)) {
+		if g.Module != "" && (from.Resource.Namespace != to.Resource.Namespace || !intercepts(e.programs.after(to, h.Module), h)) {
 			continue
 		}
-		reason := e.guardDifference(from, i, to, j)
-		if reason == "" {
-			return ""
+		difference := e.guardDifference(from, i, to, j)
+		if difference == "" {
+			return "", true
 		}
 		if h == g || !slices.Contains(from.Guards, h) { // otherwise h is another step with the same policy
-			phrase = "may admit more clients: " + reason
+			reason = difference
 		}
 	}
-	switch {
-	case phrase != "":
-		return phrase
-	case g.Known:
-		return "no longer requires " + g.String()
-	}
-	return "is no longer checked by " + g.String() + ", which may be a guard"
+	return reason, reason != ""
 }
 
 // guardDifference says why the j-th guard of to may admit a request that the i-th guard of from rejects.
@@ -75,6 +156,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	g, h := from.Guards[i], to.Guards[j]
 	switch {
 	case h.When == "":
+	case to.NeedsGuard() && slices.Equal(e.admitting(to), []router.Guard{h}): // a request that skips it gets 403
 	case g.When == "":
 		return g.String() + " now has a condition"
 	case g.When != h.When:
@@ -83,15 +165,8 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 		!slices.Equal(from.Resource.Paths, to.Resource.Paths) && resource.PathParams(h.When) != nil:
 		return "the condition of " + g.String() + " depends on the route"
 	}
-	if g.Options != h.Options {
-		names, ok := e.loosened[[2]router.Guard{g, h}]
-		if !ok { // many routes can inherit one long list
-			names = e.traitsOf(h).Access.Loosened(g.Options, h.Options)
-			e.loosened[[2]router.Guard{g, h}] = names
-		}
-		if names != nil {
-			return g.String() + " differs in " + abbreviate(names)
-		}
+	if names := e.loosening(g, h); names != nil {
+		return g.String() + " differs in " + abbreviate(names)
 	}
 	// Modules and directives can respond before a guard runs.
 	for _, early := range to.Guards[:j] {
@@ -99,69 +174,56 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 			return early.String() + " now runs before " + g.String()
 		}
 	}
-	if (h.When != "" || !h.Known) && !slices.Equal(e.rewriters(from, i, e.modules.before), e.rewriters(to, j, e.modules.after)) {
+	if h.When == "" && h.Known {
+		return ""
+	}
+	before, after := e.stepsBefore(from, i), e.stepsBefore(to, j)
+	if !slices.Equal(e.rewriters(from, before, e.programs.before), e.rewriters(to, after, e.programs.after)) {
 		return "the request may be rewritten differently before " + g.String()
+	}
+	if (!h.Known || !ignoresIdentity.MatchString(h.When)) && !e.sameIdentity(before, after, to, h) {
+		return "authentication differs before " + g.String() + ", which may depend on it"
 	}
 	return ""
 }
 
-// rewriters returns the steps before the i-th guard that can alter what its condition or its code sees.
-func (e *exposure) rewriters(p *router.Route, i int, intercepts func(*router.Route, router.Guard) bool) (steps []router.Guard) {
-	passed := 0
-	for _, step := range p.Steps {
-		s := router.Guard{Policy: step.Policy, Module: step.Module, Options: string(step.Options), When: step.When}
-		traits := e.traitsOf(s)
-		if traits.Guard != policyinfo.NoGuard {
-			if passed++; passed > i {
-				break
-			}
-		}
-		if !traits.KeepsRequest && (s.Module == "" || intercepts(p, s)) {
-			steps = append(steps, s)
-		}
+// ignoresIdentity matches the conditions that are known to read nothing that authentication sets or removes.
+var ignoresIdentity = regexp.MustCompile(`^(?:[\s!&|()]|(?:path|path_regexp|method|host|protocol|client_ip|remote_ip)\((?:[\s,]|'[^'{]*'|"[^"{]*")*\))*$`)
+
+// sameIdentity reports whether the guard h of to sees the identity that it saw before. The arguments are the steps that
+// precede it. A removed step is reported by itself.
+func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, h router.Guard) bool {
+	remaining := e.identifiers(to.Steps)
+	old := slices.DeleteFunc(e.identifiers(before), func(g router.Guard) bool {
+		return e.traitsOf(g).Admits && !slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
+	})
+	next := e.identifiers(after)
+	if !strings.Contains(h.When, "auth.") { // further authentication only rejects more
+		next = next[max(0, len(next)-len(old)):]
 	}
-	return steps
+	return slices.EqualFunc(old, next, func(a, b router.Guard) bool { return a.Policy == b.Policy && cmp.Or(b.When, a.When) == a.When })
 }
 
-func (e *exposure) traitsOf(step router.Guard) policyinfo.Traits {
-	traits, ok := e.traits[step]
-	if !ok {
-		traits = policyinfo.TraitsOf(step.Policy, json.RawMessage(step.Options))
-		e.traits[step] = traits
-	}
-	return traits
-}
-
-// moduleGuards reports whether a module can stop a request, in a stored route and in a draft's route. Modules
-// that only modify responses are not worth a warning. A module that cannot be analyzed counts as one that can.
-type moduleGuards struct {
-	before, after func(*router.Route, router.Guard) bool
-}
-
-func (c *checker) moduleGuards() moduleGuards {
-	programs := map[*script.Bundle]*js.Program{}
-	m := moduleGuards{
-		before: func(p *router.Route, g router.Guard) bool {
-			bundle := gateway.RouteOf(p).Bundle
-			for _, s := range gateway.RouteOf(p).Chain.ScriptSteps() {
-				if s.Names.Module == g.Module {
-					bundle = s.Bundle
-				}
+// stepsBefore returns the steps that precede the i-th guard.
+func (e *exposure) stepsBefore(p *router.Route, i int) []resource.Step {
+	for n, step := range p.Steps {
+		if e.traitsOf(asGuard(step)).Guard != policyinfo.NoGuard {
+			if i--; i < 0 {
+				return p.Steps[:n]
 			}
-			if _, ok := programs[bundle]; !ok && bundle != nil {
-				programs[bundle], _ = c.compile(bundle.Modules)
-			}
-			return intercepts(programs[bundle], g)
-		},
-	}
-	m.after = func(p *router.Route, g router.Guard) bool {
-		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: g.Module}
-		if prog := cmp.Or(c.programs[routeEntry{p.Resource, g.Module}], c.alone[key]); prog != nil || c.changed[p.Resource.Key()] {
-			return intercepts(prog, g)
 		}
-		return m.before(c.table.Namespaces[p.Resource.Namespace].Routes[p.Resource.Name].Route, g) // neither route nor module change
 	}
-	return m
+	return p.Steps
+}
+
+// rewriters returns those of a route's steps that can alter what a later condition or module sees.
+func (e *exposure) rewriters(p *router.Route, steps []resource.Step, program programOf) (found []router.Guard) {
+	for _, step := range steps {
+		if g := asGuard(step); !e.traitsOf(g).KeepsRequest && (g.Module == "" || intercepts(program(p, g.Module), g)) {
+			found = append(found, g)
+		}
+	}
+	return found
 }
 
 // intercepts reports whether a program, nil if unknown, has a hook that can keep a request from its destination.

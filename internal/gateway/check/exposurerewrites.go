@@ -1,53 +1,162 @@
 package check
 
 import (
-	"maps"
 	"slices"
+	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// guardedRoute is a guard with the first route that has it.
-type guardedRoute struct {
-	router.Guard
-	route string
+// upstreamPaths are the paths that a service may read in the requests of a route.
+type upstreamPaths struct {
+	route  *router.Route
+	prefix string         // of all of them, in lower case
+	sets   []*overlap.Set // nil unless they are known
 }
 
-// checkRewrite records an opening if a route begins to rewrite paths for a service that other routes guard: with
-// stripPath, /public/admin/x reaches the upstream as /admin/x. from is nil for a new route.
-func (e *exposure) checkRewrite(d *draft, from, to *router.Route) {
-	if to == nil || to.RewriteKey == "" || from != nil && from.RewriteKey == to.RewriteKey && from.Resource.Service == to.Resource.Service {
+func upstreamPathsOf(p *router.Route) *upstreamPaths {
+	u := &upstreamPaths{route: p}
+	switch {
+	case p.RewriteKey == "" && !p.Resource.StripPath:
+		u.prefix = laxPrefix(commonPrefix([]*router.Route{p}))
+		for _, pattern := range p.Patterns {
+			if strings.Contains(pattern.Text, "%") { // a template is compared in decoded form
+				return &upstreamPaths{route: p, prefix: u.prefix}
+			}
+			u.sets = append(u.sets, overlap.Path(pattern).Lax())
+		}
+	case p.RewriteKey != "" && p.RewriteKey == p.Resource.Rewrite:
+		if rw, err := resource.ParseRewrite(p.Resource.Rewrite); err == nil {
+			if set := overlap.Template(rw); set != nil {
+				plain, _, _ := strings.Cut(rw.Literals[0], "%")
+				u.prefix, u.sets = laxPrefix(plain), []*overlap.Set{set.Lax()}
+			}
+		}
+	}
+	return u
+}
+
+// laxPrefix returns what all spellings of the paths with a prefix begin with, in lower case.
+func laxPrefix(prefix string) string { return strings.ToLower(strings.TrimSuffix(prefix, "/")) }
+
+func prefixesMeet(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+
+// meets is false if the two are known to have no path in common.
+func (u *upstreamPaths) meets(other *upstreamPaths, budget *overlap.Budget) bool {
+	if !prefixesMeet(u.prefix, other.prefix) {
+		return false
+	}
+	return u.sets == nil || other.sets == nil || slices.ContainsFunc(u.sets, func(a *overlap.Set) bool {
+		return slices.ContainsFunc(other.sets, func(b *overlap.Set) bool {
+			_, ok := overlap.Find(a, b, budget, func(string) *overlap.Set { return nil })
+			return ok
+		})
+	})
+}
+
+// guardedPaths are what one known guard protects on a service.
+type guardedPaths struct {
+	guard      router.Guard
+	all, fresh []*upstreamPaths // fresh: it did not protect them before the change
+}
+
+// checkRewrites records an opening for each route whose rewritten paths can now lead to what another route to its service
+// guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
+func (e *exposure) checkRewrites(d *draft) {
+	rewrites := func(p *router.Route) bool { return p.RewriteKey != "" && p.Resource.Service != "" && !e.closed(p) }
+	redirected := func(p *router.Route) bool {
+		stored := d.stored(p.Resource.Name)
+		return stored == nil || stored.RewriteKey != p.RewriteKey || stored.Resource.Service != p.Resource.Service
+	}
+	if !slices.ContainsFunc(d.affected(), func(name string) bool {
+		p := d.route(name)
+		return p != nil && (rewrites(p) && (redirected(p) || d.publishes(p)) || d.gainsGuard(p))
+	}) {
 		return
 	}
-	for _, g := range d.guardsOfService(to.Resource.Service) {
+	routes := d.allRoutes()
+	rewriters := slices.DeleteFunc(slices.Clone(routes), func(p *router.Route) bool { return !rewrites(p) })
+	if len(rewriters) == 0 {
+		return
+	}
+	guarded := d.guardedPaths(routes)
+	for _, p := range rewriters {
+		if d.publishes(p) && p.RewriteKey == p.Resource.Rewrite && !strings.Contains(p.RewriteKey, "{") {
+			continue // it declares one path of the upstream public
+		}
+		e.fund(p)
+		stored := d.stored(p.Resource.Name)
+		e.checkRewrite(p, guarded[p.Resource.Service], func(g router.Guard) bool {
+			return redirected(p) || d.publishes(p) && (stored.Enforces(g) || denies(stored))
+		})
+	}
+}
+
+// checkRewrite is checkRewrites for one route. fresh reports whether its way around a guard is new.
+func (e *exposure) checkRewrite(p *router.Route, guarded []*guardedPaths, fresh func(router.Guard) bool) {
+	own := upstreamPathsOf(p)
+	for _, g := range guarded {
 		if !e.budget.Spend(1) {
 			return
 		}
-		if g.route != to.Resource.Name && !to.Enforces(g.Guard) {
-			text := "may admit more clients: its rewritten path can lead to what route " + g.route + " guards with " + g.String()
-			e.openRoute(loss{text: text}, to)
-			return
+		if p.Enforces(g.guard) {
+			continue
+		}
+		targets := g.fresh
+		if fresh(g.guard) {
+			targets = g.all
+		}
+		for _, target := range targets {
+			if !e.budget.Spend(1) {
+				return
+			}
+			if own.meets(target, &e.budget) {
+				e.openRoute(loss{text: "may admit more clients: its rewritten path can lead to what route " + target.route.Resource.Name + " guards with " + g.guard.String()}, p)
+				return
+			}
 		}
 	}
 }
 
-// guardsOfService returns the known guards that the stored routes to a service have after the change.
-func (d *draft) guardsOfService(service string) []guardedRoute {
-	if d.serviceGuards == nil {
-		d.serviceGuards = map[string][]guardedRoute{}
-		seen := map[guardedRoute]bool{} // with the service in place of the route
-		for _, name := range slices.Sorted(maps.Keys(d.base.Routes)) {
-			p := d.route(name)
-			if p == nil || p.Resource.Service == "" {
+// guardedPaths groups routes by their service and their known guards.
+func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths {
+	type key struct {
+		service string
+		guard   router.Guard
+	}
+	groups, byService := map[key]*guardedPaths{}, map[string][]*guardedPaths{}
+	for _, p := range routes {
+		var paths *upstreamPaths
+		for _, g := range p.Guards {
+			k := key{p.Resource.Service, g}
+			if k.service == "" || !d.classes.certain(p, g) {
 				continue
 			}
-			for _, g := range p.Guards {
-				if key := (guardedRoute{g, p.Resource.Service}); g.Known && !seen[key] {
-					seen[key] = true
-					d.serviceGuards[key.route] = append(d.serviceGuards[key.route], guardedRoute{g, name})
-				}
+			if paths == nil {
+				paths = upstreamPathsOf(p)
+			}
+			group := groups[k]
+			if group == nil {
+				group = &guardedPaths{guard: g}
+				groups[k], byService[k.service] = group, append(byService[k.service], group)
+			}
+			if group.all = append(group.all, paths); d.gains(p, g) {
+				group.fresh = append(group.fresh, paths)
 			}
 		}
 	}
-	return d.serviceGuards[service]
+	return byService
+}
+
+// gains reports whether a guard of a draft's route protects requests that it did not protect before, whatever its options.
+func (d *draft) gains(p *router.Route, g router.Guard) bool {
+	stored := d.stored(p.Resource.Name)
+	return stored == nil || !router.SameRequests(stored.Resource, p.Resource) || stored.Resource.Service != p.Resource.Service || stored.RewriteKey != p.RewriteKey ||
+		!slices.ContainsFunc(stored.Guards, func(old router.Guard) bool { return old.Policy == g.Policy && old.Module == g.Module })
+}
+
+func (d *draft) gainsGuard(p *router.Route) bool {
+	return slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return d.classes.certain(p, g) && d.gains(p, g) })
 }

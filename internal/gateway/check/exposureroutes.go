@@ -75,7 +75,7 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 	}
 	for _, p := range removed {
 		t.moved[p] = true
-		if len(p.Protections) == 0 {
+		if len(p.Protections) == 0 && !denies(p) {
 			continue
 		}
 		t.fund(p)
@@ -158,8 +158,25 @@ func outranks(a, b resource.Pattern) bool {
 }
 
 func (t *takeovers) pair(from, to endpoint) {
-	if lost := t.lost(from.route, to.route); lost.text != "" && t.budget.Spend(pairCost) {
+	how := handover{acknowledged: t.acknowledged(from, to), vacated: t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key()}
+	if lost := t.lost(from.route, to.route, how); lost.text != "" && t.budget.Spend(pairCost) {
 		t.pairs = append(t.pairs, takeover{from, to, lost})
+	}
+}
+
+// acknowledged reports whether the field public of a route covers the requests that it takes. It does not cover those that
+// fall to it because another route or a domain changes, unless the change declares these very paths public.
+func (t *takeovers) acknowledged(from, to endpoint) bool {
+	old, next := from.route.Resource, to.route.Resource
+	switch d := t.after[next.Namespace]; {
+	case !next.Public:
+		return false
+	case old.Namespace != next.Namespace:
+		return d.stored(next.Name) == nil
+	case !t.moved[from.route]:
+		return true
+	default:
+		return d.publishes(to.route) && (old.Name == next.Name || overlap.Path(to.pattern()).Within(overlap.Path(from.pattern()), &t.budget))
 	}
 }
 

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -79,7 +78,7 @@ func (c *checker) compileShared() {
 			switch {
 			case !c.changed[key] && !c.changed[ref.Target]:
 			case err == nil:
-				c.checkOptions(key, ref.Target, i, prog, step.Options)
+				c.checkModuleStep(key, ref.Target, i, prog, step)
 			case c.changed[key]:
 				c.rejectCode(key, ref.Field, "", err)
 			default:
@@ -99,7 +98,7 @@ func (c *checker) compileRoutes() {
 			field := fmt.Sprintf("use[%d].module", i)
 			if _, prog := c.bundle(route, field, step.Module); prog != nil {
 				c.rejectCode(route.Key(), field, "", script.FitsAround(prog))
-				c.checkOptions(route.Key(), c.culprit(route), i, prog, step.Options)
+				c.checkModuleStep(route.Key(), c.culprit(route), i, prog, step)
 			}
 		}
 		if len(route.Modules) > 0 {
@@ -143,9 +142,9 @@ func (c *checker) culprit(route *resource.Route) resource.Key {
 	return route.Key()
 }
 
-// checkOptions checks the options of a holder's i-th step against the schema of its module. The errors belong to the
-// holder if that changes, and otherwise to the culprit, a module.
-func (c *checker) checkOptions(holder, culprit resource.Key, i int, prog *js.Program, options json.RawMessage) {
+// checkModuleStep checks a holder's i-th step against the hooks and the options schema of its module. The errors belong
+// to the holder if that changes, and otherwise to the culprit, a module.
+func (c *checker) checkModuleStep(holder, culprit resource.Key, i int, prog *js.Program, step resource.Step) {
 	reject := func(field, problem string) {
 		key, field := holder, fmt.Sprintf("use[%d].%s", i, field)
 		if !c.changed[key] {
@@ -153,7 +152,10 @@ func (c *checker) checkOptions(holder, culprit resource.Key, i int, prog *js.Pro
 		}
 		c.reject(key, resource.Invalid(field, "", "%s", problem))
 	}
-	_, err := script.FillOptions(prog, options)
+	if step.Guard && !intercepts(prog, asGuard(step)) {
+		reject("guard", "needs a hook that can stop a request: export requestModifier from module "+step.Module+", or remove guard")
+	}
+	_, err := script.FillOptions(prog, step.Options)
 	if _, noSchema := errors.AsType[script.SchemaError](err); noSchema {
 		reject("module", "exports options, which must be a JSON Schema: "+err.Error())
 		return

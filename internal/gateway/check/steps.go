@@ -48,11 +48,11 @@ func (c *checker) leads(of resource.PolicyHolder) func(path string) bool {
 	}
 	namespace := own.Namespace
 	return func(path string) bool {
-		q := router.Probe{Host: draftRoute(own, nil).HostKeys()[0], When: [2]string{own.When}}
+		q := router.Probe{Host: draftRoute(own, nil, false).HostKeys()[0], When: [2]string{own.When}}
 		routes, changed := map[string]*router.Route{}, map[string]bool{}
 		for _, run := range c.runs {
 			if route, ok := run.of.(*resource.Route); ok && route.Namespace == namespace {
-				routes[route.Name], changed[route.Name] = draftRoute(route, nil), true
+				routes[route.Name], changed[route.Name] = draftRoute(route, nil, false), true
 			}
 		}
 		if found := routerOf(routes).Find(q, http.MethodGet, path); found != nil {
@@ -123,8 +123,8 @@ func (c *checker) stepWarnings() {
 }
 
 // draftRoute prepares a route that is not stored for analysis.
-func draftRoute(route *resource.Route, steps []resource.Step) *router.Route {
-	r, _ := router.NewRoute(route, steps, false) // validation reports the error
+func draftRoute(route *resource.Route, steps []resource.Step, denyByDefault bool) *router.Route {
+	r, _ := router.NewRoute(route, steps, denyByDefault) // validation reports the error
 	return r
 }
 

@@ -5,8 +5,11 @@
 package overlap
 
 import (
+	"net/url"
 	"regexp"
 	"regexp/syntax"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -62,4 +65,35 @@ func (s *Set) compile() error {
 		s.prog, err = syntax.Compile(re.Simplify())
 	}
 	return err
+}
+
+// Template returns the paths that an upstream may read in a rewrite, whose parameters can contain escaped slashes. It
+// returns nil if that can be any path.
+func Template(rw resource.Rewrite) *Set {
+	var b strings.Builder
+	for i, escaped := range rw.Literals {
+		literal, err := url.PathUnescape(escaped)
+		if err != nil || !utf8.ValidString(literal) || strings.ContainsAny(literal, `;\%`) || strings.Contains(literal, "//") {
+			return nil
+		}
+		switch rest, slash := strings.CutPrefix(literal, "/"); {
+		case i == 0:
+		case slash && strings.HasSuffix(b.String(), "/"): // the slashes around the parameter may be merged
+			literal = rest
+			b.WriteString("(?:.*/)?")
+		default:
+			b.WriteString(".*")
+		}
+		b.WriteString(regexp.QuoteMeta(literal))
+	}
+	return &Set{text: b.String()}
+}
+
+// Lax returns the paths of s in any letter case, and with a further trailing slash.
+func (s *Set) Lax() *Set {
+	text := s.text
+	if s.single {
+		text = regexp.QuoteMeta(text)
+	}
+	return &Set{text: "(?i:" + text + ")/?"}
 }

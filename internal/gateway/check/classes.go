@@ -1,0 +1,89 @@
+package check
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// classes caches the traits of steps, which many routes can share.
+type classes map[router.Guard]policyinfo.Traits
+
+func asGuard(step resource.Step) router.Guard {
+	return router.Guard{Policy: step.Policy, Module: step.Module, Options: string(step.Options), When: step.When}
+}
+
+// traitsOf returns the traits of a step without its field guard.
+func (c classes) traitsOf(g router.Guard) policyinfo.Traits {
+	traits, ok := c[g]
+	if !ok {
+		traits = policyinfo.TraitsOf(g.Policy, json.RawMessage(g.Options))
+		c[g] = traits
+	}
+	return traits
+}
+
+// admits reports whether a guard of a route counts for denyByDefault.
+func (c classes) admits(p *router.Route, g router.Guard) bool {
+	return c.traitsOf(g).Declared(slices.ContainsFunc(p.Steps, func(s resource.Step) bool {
+		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When && string(s.Options) == g.Options
+	})).Admits
+}
+
+// certain reports whether a guard of a route is built in or declared.
+func (c classes) certain(p *router.Route, g router.Guard) bool { return g.Known || c.admits(p, g) }
+
+// admitting returns the guards of a route that count for denyByDefault.
+func (c classes) admitting(p *router.Route) []router.Guard {
+	return slices.DeleteFunc(slices.Clone(p.Guards), func(g router.Guard) bool { return !c.admits(p, g) })
+}
+
+// denies reports whether denyByDefault rejects requests of a route for which no guard runs.
+func denies(p *router.Route) bool { return p.NeedsGuard() && !p.Guarded }
+
+// closed reports whether denyByDefault rejects all requests of a route, because it has no guard.
+func (c classes) closed(p *router.Route) bool { return denies(p) && len(c.admitting(p)) == 0 }
+
+// programOf returns the program of a module on a route, or nil if it cannot be analyzed.
+type programOf func(p *router.Route, module string) *js.Program
+
+// programs finds the programs of stored routes and of a draft's routes.
+type programs struct{ before, after programOf }
+
+// storedPrograms returns the programs of a table's routes. It compiles each once.
+func storedPrograms(compile func([]*resource.Module) (*js.Program, error)) programOf {
+	compiled := map[*script.Bundle]*js.Program{}
+	return func(p *router.Route, module string) *js.Program {
+		bundle := gateway.RouteOf(p).Bundle
+		for _, s := range gateway.RouteOf(p).Chain.ScriptSteps() {
+			if s.Names.Module == module {
+				bundle = s.Bundle
+			}
+		}
+		if _, ok := compiled[bundle]; !ok && bundle != nil {
+			compiled[bundle], _ = compile(bundle.Modules)
+		}
+		return compiled[bundle]
+	}
+}
+
+func (c *checker) routePrograms() programs {
+	before := storedPrograms(c.compile)
+	return programs{before, func(p *router.Route, module string) *js.Program {
+		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
+		if prog := cmp.Or(c.programs[routeEntry{p.Resource, module}], c.alone[key]); prog != nil || c.changed[p.Resource.Key()] {
+			return prog
+		}
+		if stored := c.exposure.draft(p.Resource.Namespace).stored(p.Resource.Name); stored != nil {
+			return before(stored, module) // neither route nor module change
+		}
+		return nil
+	}}
+}

@@ -1,0 +1,85 @@
+package check
+
+import (
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// denial says which requests of a route denyByDefault rejects, whatever their credentials. The zero value is none.
+type denial struct {
+	all    bool
+	reason string // with the fix
+}
+
+// denialOf judges a route as if its namespace had denyByDefault.
+func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
+	if p.Resource.Public {
+		return d
+	}
+	conditional, unmarked := false, ""
+	for _, step := range p.Steps {
+		g := asGuard(step)
+		traits := c.traitsOf(g).Declared(step.Guard)
+		switch {
+		case traits.Admits && step.When == "":
+			return d
+		case traits.Admits:
+			conditional = true
+		case traits.Guard != policyinfo.UnknownGuard:
+		case !conditional && !d.all && (traits.Opaque || step.Module != "" && has(program(p, step.Module), hook.RequestHandler)):
+			d = denial{step.When == "", g.String() + " can serve requests before a guard has accepted them: move it after a guard, or set guard: true on it if it is one"}
+			fallthrough
+		case unmarked == "":
+			unmarked = g.String()
+		}
+	}
+	switch {
+	case conditional && d.reason != "":
+		return d
+	case conditional:
+		return denial{reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests"}
+	case unmarked != "":
+		return denial{true, "it has no guard: add one to use, such as key-auth, or set public: true; if " + unmarked + " is a guard, set guard: true on its step"}
+	case len(p.Resource.Modules) > 0:
+		return denial{true, "it has no guard: add one to use, such as key-auth, or set public: true; a module counts only as a step in use with guard: true"}
+	}
+	return denial{true, "it has no guard: add one to use, such as key-auth, or set public: true"}
+}
+
+func has(prog *js.Program, h int) bool { return prog != nil && prog.Has(h) }
+
+// checkDenials rejects the changed routes that denyByDefault would close. It warns of those that it closes in part, and
+// of unchanged routes that it begins to close.
+func (c *checker) checkDenials() {
+	e, count := c.exposure, 0
+	for _, d := range e.drafts() {
+		if !d.res.DenyByDefault {
+			continue
+		}
+		for _, name := range d.affected() {
+			from, to := d.stored(name), d.route(name)
+			if to == nil || to.Resource.Service != "" && d.service(to.Resource.Service) == nil { // reported elsewhere
+				continue
+			}
+			key, denied := to.Resource.Key(), e.denialOf(to, e.programs.after)
+			switch {
+			case denied.reason == "":
+			case c.changed[key] && denied.all:
+				fe := resource.Invalid("use", "", "denyByDefault of namespace %s would respond to all requests of the route with 403, because %s", key.Namespace, denied.reason)
+				fe.Sentence = "use: " + fe.Problem
+				c.reject(key, fe)
+			case c.changed[key] || from == nil || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
+				if count++; count <= maxOpenings {
+					which := map[bool]string{true: "all", false: "some"}[denied.all]
+					c.warn("route %s: denyByDefault of namespace %s responds to %s of its requests with 403, because %s", name, key.Namespace, which, denied.reason)
+				}
+			}
+		}
+	}
+	if count > maxOpenings {
+		c.warn("and %d more routes whose requests get 403 from denyByDefault; audit lists them", count-maxOpenings)
+	}
+}

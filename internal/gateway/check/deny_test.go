@@ -1,0 +1,154 @@
+package check
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
+	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
+)
+
+// TestFindings stores the changes of before one by one, separated by |, and plans another. Each line of want is part of
+// one warning, or of the error.
+func TestFindings(t *testing.T) {
+	const (
+		deny    = "namespace default deny|"
+		a       = "route a GET /a >s "
+		closed  = a + "|" + deny
+		modules = "module check requestModifier; module respond requestHandler; module tag responseModifier|"
+		when    = `{"login":{},"when":"x"}`
+		noGuard = "it has no guard: add one to use, such as key-auth, or set public: true"
+		mirror  = `route a GET /a >s {"compress":{"service":"t"}} `
+	)
+	for name, tt := range map[string]struct{ before, change, want string }{
+		"unguarded":                 {deny, a, "error: use: denyByDefault of namespace default would respond to all requests of the route with 403, because " + noGuard},
+		"in the same change":        {"", "namespace n deny; service n/s; route n/a GET /a >s", "error: " + noGuard},
+		"guarded":                   {deny, a + "login", ""},
+		"guarded by the service":    {deny + "service s login", a, ""},
+		"public":                    {deny, a + "public", ""},
+		"deny list":                 {deny, a + "blocklist", "error: " + noGuard},
+		"optional":                  {deny, a + `{"login":{"optional":true}}`, "error: " + noGuard},
+		"entry module":              {modules + deny, a + "+check", "error: a module counts only as a step in use with guard: true"},
+		"undeclared module":         {modules + deny, a + `{"module":"check"}`, "error: if module check is a guard, set guard: true on its step"},
+		"declared module":           {modules + deny, a + `{"module":"check","guard":true}`, ""},
+		"declared without a hook":   {modules, a + `{"module":"tag","guard":true}`, "error: use[0].guard needs a hook that can stop a request"},
+		"declared module loses it":  {modules + `service s {"module":"check","guard":true}`, "module check responseModifier", "error: breaks service s: use[0].guard needs a hook"},
+		"conditional":               {deny, a + when, "route a: denyByDefault of namespace default responds to some of its requests with 403, because each of its guards has a condition"},
+		"becomes conditional":       {deny + a + "login", a + when, "to some of its requests"},
+		"opaque step first":         {deny, a + "opaque login", "error: opaque can serve requests before a guard"},
+		"opaque step last":          {deny, a + "login opaque", ""},
+		"conditional opaque step":   {deny, a + `{"opaque":{},"when":"x"} login`, "to some of its requests with 403, because opaque can serve"},
+		"handler first":             {modules + deny, a + `{"module":"respond"} login`, "error: module respond can serve requests before a guard"},
+		"module becomes a handler":  {modules + deny + a + `{"module":"tag"} login`, "module tag requestHandler", "to all of its requests with 403, because module tag can serve"},
+		"turned on":                 {a + "; route b GET /b >s public", "namespace default deny", "route a: denyByDefault of namespace default responds to all of its requests with 403, because " + noGuard},
+		"service loses its guard":   {deny + "service s login;" + a, "service s", "to all of its requests"},
+		"closed already":            {closed, "service s compress", ""},
+		"closed route gets a guard": {closed, a + "login", ""},
+		"closed route made public":  {closed, a + "public", ""},
+		"closed route deleted":      {closed + "route b * /* >s public", "-route a", "GET /a no longer gets 403 from denyByDefault (route b now takes it from route a)"},
+		"turned off":                {closed, "namespace default", "namespace default: denyByDefault is turned off\nGET /a no longer gets 403 from denyByDefault (route a)"},
+		"turned off without effect": {deny + a + "login", "namespace default", "denyByDefault is turned off"},
+
+		"guard with a bypass":      {"route b * /* >s", a + "login", "route a: /A goes to route b, past its guards, and some upstreams read that as the same path: set strictPaths on namespace default"},
+		"bypass added later":       {a + "login", "route b * /* >s public", "route a: /A goes to route b"},
+		"bypass by another name":   {"service t; route b * /* >t", a + "login", "route a: /A goes to route b"},
+		"bypass that existed":      {"route b * /* >s;" + a + "login", "route b * /*,/b >s", ""},
+		"bypass with strictPaths":  {"namespace default strict; route b * /* >s", a + "login", ""},
+		"bypass to no upstream":    {modules + "route b * /* +respond", a + "login", ""},
+		"bypass to a closed route": {"route b * /* >s|" + deny, a + "login", ""},
+
+		"copy to a guarded service":  {"service t login", mirror, "requests reach service t without its step login"},
+		"copy with the guard":        {"service t login", a + `login {"compress":{"service":"t"}}`, ""},
+		"guard on the copy's target": {"service t;" + mirror, "service t login", "route a: use[0].compress.service: requests reach service t without its step login"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, w := following(t, 0)
+			for part := range strings.FieldsFuncSeq(tt.before, func(r rune) bool { return r == '|' }) {
+				gatewaytest.Apply(t, w, gatewaytest.ParseChanges(part)...)
+			}
+			plan, err := w.Plan(t.Context(), gatewaytest.ParseChanges(tt.change)...)
+			got := plan.Warnings
+			want, rejected := strings.CutPrefix(tt.want, "error: ")
+			if (err != nil) != rejected {
+				t.Fatalf("error %v, warnings %q", err, got)
+			}
+			if rejected {
+				got = []string{err.Error()}
+			}
+			lines := strings.FieldsFunc(want, func(r rune) bool { return r == '\n' })
+			if len(got) != len(lines) {
+				t.Fatalf("got %q, want %q", got, lines)
+			}
+			for i, line := range lines {
+				if !strings.Contains(got[i], line) {
+					t.Errorf("got %q, want %q", got[i], line)
+				}
+			}
+		})
+	}
+}
+
+func TestAuditClassification(t *testing.T) {
+	g, w := following(t, 0)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(`module m requestModifier; module h requestHandler;
+		route open GET /1; route public GET /2 public; route list GET /3 blocklist; route module GET /4 {"module":"m"};
+		route declared GET /5 {"module":"m","guard":true}; route when GET /6 {"login":{},"when":"x"}; route early GET /7 {"module":"h"} login`)...)
+	compare := func(want map[string]string) {
+		t.Helper()
+		got := map[string]string{}
+		for _, e := range Audit(g, func(string) bool { return true }).Endpoints {
+			if got[e.Route] = e.Access; e.Denial != nil {
+				got[e.Route] += map[bool]string{true: " all", false: " some"}[e.Denial.All]
+			}
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("(-want +got):\n%s", diff)
+		}
+	}
+	want := map[string]string{
+		"open": "public all", "public": "public", "list": "public all", "module": "unknown all",
+		"declared": "guarded", "when": "conditional some", "early": "guarded all",
+	}
+	compare(want)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("namespace default deny")...)
+	for _, name := range []string{"open", "list", "module", "early"} {
+		want[name] = audit.Denied + " all"
+	}
+	compare(want)
+}
+
+func TestChangeThatOpensACanary(t *testing.T) {
+	_, w := following(t, 0)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("route api * /api/*; route own GET /own login")...)
+	if _, err := w.Try(t.Context(), &candidate.Record{Mode: candidate.Canary, Share: 1}, gatewaytest.ParseChanges("route orders GET /api/orders; route own GET /own")...); err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]string{
+		"route api * /api/* login":    "in the running canary, GET /api/orders no longer requires login (route orders now takes it from route api)",
+		"route api * /api/* compress": "",
+		"namespace default login":     "",
+	} {
+		if got := strings.Join(plannedExposure(t, w, text), "\n"); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestWarningsOfConfinedChanges(t *testing.T) {
+	g, w := following(t, 0)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("namespace shop; namespace bank; domain bank/portal a.io; route bank/vault * /* login; route shop/r * /*")...)
+	for _, ch := range append(gatewaytest.ParseChanges("route shop/h GET / @a.io"), gatewaytest.Domain("shop", "a", 1, "a.io")) {
+		for _, confined := range []bool{false, true} {
+			ch.Confined = confined
+			warnings, err := Changes{g}.Check(t.Context(), w.Store.DB(), []change.Change{ch})
+			all := strings.Join(warnings, "\n")
+			if named := strings.Contains(all, "bank") || strings.Contains(all, "portal") || strings.Contains(all, "vault"); err != nil || all == "" || named == confined {
+				t.Errorf("%s, confined %t: %q, %v", ch.Target(), confined, all, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package check
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// canaryWarnings reports what a running canary opens only together with the changes. It serves that at once, and may be
+// promoted without a further review.
+func (c *checker) canaryWarnings() {
+	var changed map[resource.Key]bool
+	for _, cand := range c.table.Candidates() {
+		if !cand.Runs() || cand.Record.Mode != candidate.Canary {
+			continue
+		}
+		if changed == nil {
+			changed = make(map[resource.Key]bool, len(c.changes))
+			for _, ch := range c.changes {
+				changed[ch.Target()] = true
+			}
+		}
+		own, err := change.ChangesOf(cand.Record)
+		if err != nil || slices.ContainsFunc(own, func(ch change.Change) bool { return changed[ch.Target()] }) {
+			continue // the changes promote or outdate it
+		}
+		table := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
+		var names []string
+		for _, d := range c.exposure.drafts() {
+			if ns := cand.Record.Namespace; ns == "" || ns == d.res.Name {
+				table.Namespaces[d.res.Name], names = d.namespace(), append(names, d.res.Name)
+			}
+		}
+		known := openedBy(own, c.table, names)
+		for _, warning := range openedBy(own, table, names) {
+			if !slices.Contains(known, warning) {
+				c.warn("in the running canary, %s", warning)
+			}
+		}
+	}
+}
+
+// openedBy describes what changes open in some namespaces of a table. It assumes that each module can stop requests.
+func openedBy(changes []change.Change, table *gateway.Table, namespaces []string) []string {
+	unknown := func(*router.Route, string) *js.Program { return nil }
+	e, routes := newExposure(table, programs{unknown, unknown}), map[resource.Key]*resource.Route{}
+	for _, ch := range changes {
+		if key := ch.Target(); key.Kind == "route" {
+			routes[key], _ = ch.Object.(*resource.Route)
+		}
+	}
+	e.readChanges(changes, routes)
+	for _, name := range namespaces {
+		if d := e.after[name]; d != nil && d.res != nil {
+			e.compareNamespace(d)
+		}
+	}
+	return e.describe()
+}
