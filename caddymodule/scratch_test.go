@@ -183,3 +183,23 @@ func TestRunBehindGuards(t *testing.T) {
 		})
 	}
 }
+
+func TestRunWithDenyByDefault(t *testing.T) {
+	app := store(t)
+	if _, err := app.Writer().Apply(t.Context(), change.Change{Object: &resource.Namespace{Name: "shop", DenyByDefault: true}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		module string
+		skip   bool
+		want   int
+	}{{"new", false, http.StatusOK}, {"price", false, http.StatusForbidden}, {"price", true, http.StatusOK}} {
+		result, err := scratch.Run(t.Context(), app.Store.DB(), adminext.ModuleTest{
+			Module:  &resource.Module{Name: tt.module, Namespace: "shop", Payload: []byte(`export const requestHandler = () => new Response("ok")`)},
+			Request: explain.Request{Method: "GET", URL: "/price/7"}, SkipGuards: tt.skip,
+		})
+		if err != nil || result.Status != tt.want {
+			t.Errorf("%+v: %+v, %v", tt, result, err)
+		}
+	}
+}

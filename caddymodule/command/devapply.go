@@ -102,7 +102,7 @@ func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Cha
 					changes = append(changes, change.Change{Key: record.Key})
 				} else if obj, err := record.Object(); err != nil {
 					return err
-				} else if ns, ok := obj.(*resource.Namespace); ok && (len(ns.Use) > 0 || ns.StrictPaths || ns.Errors != "") {
+				} else if ns, ok := obj.(*resource.Namespace); ok && (len(ns.Use) > 0 || ns.DenyByDefault || ns.StrictPaths || ns.Errors != "") {
 					changes = append(changes, change.Change{Object: &resource.Namespace{Name: ns.Name, Tags: ns.Tags}})
 				}
 			}

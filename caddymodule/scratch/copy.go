@@ -141,7 +141,7 @@ func (c *copier) addRoute(module *resource.Module) error {
 		}
 	}
 	service := &resource.Service{Name: ownRoute, Namespace: module.Namespace, URLs: []string{"http://upstream.test"}}
-	c.own = &resource.Route{Name: ownRoute, Namespace: module.Namespace, Paths: []string{"/*"}, Methods: []string{"*"}, Modules: names}
+	c.own = &resource.Route{Name: ownRoute, Namespace: module.Namespace, Paths: []string{"/*"}, Methods: []string{"*"}, Modules: names, Public: true}
 	c.found[service.Key()], c.found[c.own.Key()] = service, c.own
 	return nil
 }

@@ -26,6 +26,7 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 		var err error
 		switch holder := c.Object.(type) {
 		case *resource.Namespace:
+			holder.DenyByDefault = holder.DenyByDefault && !g.skip
 			holder.Use, err = g.adapt(holder.Use)
 		case *resource.Route:
 			holder.Use, err = g.adapt(holder.Use)
@@ -103,7 +104,7 @@ func (g *guards) adaptOptions(policy string, data json.RawMessage) (_ json.RawMe
 
 func isGuard(step members) bool {
 	for name, options := range step {
-		if policyinfo.TraitsOf(name, options).Guard == policyinfo.KnownGuard {
+		if guard := policyinfo.TraitsOf(name, options).Guard; guard == policyinfo.KnownGuard || guard == policyinfo.PartialGuard {
 			return true
 		}
 	}

@@ -65,7 +65,7 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, gateway.Close()) }()
-	if _, err := gateway.Writer().Apply(ctx, changes...); err != nil {
+	if err := store(ctx, gateway.Writer(), changes); err != nil {
 		return nil, err
 	}
 	if route != nil {
@@ -79,6 +79,23 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 	}
 	answer.Sent = others.requests()
 	return answer, nil
+}
+
+// store applies a copy. It turns on denyByDefault last, because the routes that this closes could not be stored after it.
+func store(ctx context.Context, w *change.Writer, changes []change.Change) error {
+	var last []change.Change
+	for i, c := range changes {
+		if ns, ok := c.Object.(*resource.Namespace); ok && ns.DenyByDefault {
+			open := *ns
+			open.DenyByDefault = false
+			changes[i].Object, last = &open, append(last, c)
+		}
+	}
+	_, err := w.Apply(ctx, changes...)
+	if err == nil && last != nil {
+		_, err = w.Apply(ctx, last...)
+	}
+	return err
 }
 
 // complete gives a route an upstream if its module does not answer.

@@ -95,6 +95,17 @@ func TestImportStrictPaths(t *testing.T) {
 	}
 }
 
+func TestImportKeepsDenyByDefault(t *testing.T) {
+	sh := newShell(t, nil)
+	from := originaltest.Start(t)
+	from.Resources["shop"]["collection"] = nil
+	sh.must(t, "namespace create shop denyByDefault=true tags=replaced")
+	sh.run(t, "import --from "+from.URL())
+	if got := sh.run(t, "namespace get shop").Stdout; strings.Contains(got, "replaced") || !strings.Contains(got, `"denyByDefault": true`) {
+		t.Errorf("the import should replace the tags and keep denyByDefault: %s", got)
+	}
+}
+
 // TestImportReferences: what refers to something that is left out is left out too.
 func TestImportReferences(t *testing.T) {
 	sh := newShell(t, nil)

@@ -25,7 +25,7 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object) error {
 		return err
 	}
 	defer client.Close()
-	if err := keepStrictPaths(cmd.Context(), client, objs); err != nil {
+	if err := keepNamespaceSettings(cmd.Context(), client, objs); err != nil {
 		return err
 	}
 	first, err := im.accepted(cmd.Context(), client, slices.DeleteFunc(slices.Clone(objs), isDocument))
@@ -215,8 +215,8 @@ func (im *importer) show(cmd *cobra.Command, plans []*plan) error {
 	return err
 }
 
-// keepStrictPaths leaves strictPaths and errors as they are on the namespaces that already exist.
-func keepStrictPaths(ctx context.Context, client *adminclient.Client, objs []resource.Object) error {
+// keepNamespaceSettings leaves denyByDefault, strictPaths and errors as they are on the namespaces that exist.
+func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs []resource.Object) error {
 	for _, obj := range objs {
 		ns, ok := obj.(*resource.Namespace)
 		if !ok || ns.Validate() != nil { // the plan reports an invalid one
@@ -230,7 +230,7 @@ func keepStrictPaths(ctx context.Context, client *adminclient.Client, objs []res
 		if err := cmp.Or(err, json.Unmarshal(data, &existing)); err != nil {
 			return fmt.Errorf("read %s: %w", ns.Key(), err)
 		}
-		ns.StrictPaths, ns.Errors = existing.StrictPaths, existing.Errors
+		ns.DenyByDefault, ns.StrictPaths, ns.Errors = existing.DenyByDefault, existing.StrictPaths, existing.Errors
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func stepNames(steps []json.RawMessage) (names []string) {
 	for _, step := range steps {
 		members, _ := membersOf(step) // the server sends objects
 		for _, m := range members {
-			if m.name != "when" {
+			if m.name != "when" && m.name != "guard" {
 				names = append(names, m.name)
 			}
 		}

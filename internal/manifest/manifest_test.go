@@ -228,7 +228,7 @@ func TestMistakes(t *testing.T) {
 		"another spelling":             {"services:\n  - name: s\n    urls: [http://a]\n    retry_timeout: -1s\n", "f.yaml:4: service: retryTimeout must not be negative"},
 		"a key that is a mapping":      {"documents:\n  - id: d\n    collection: c\n    data:\n      ? {a: b}\n      : 1\n", `f.yaml:5: document: a key must be a string; one that begins with { needs quotes, as in "{env.NAME}"`},
 		"not YAML":                     {"services: [\n", "f.yaml:1: a list in [ ] or a mapping in { } is not closed"},
-		"not a key":                    {"namespaces:\n  - {1: 2}\n", "f.yaml:2: namespace: 1 is not a field of namespace; its fields are name, tags, strictPaths, errors, use"},
+		"not a key":                    {"namespaces:\n  - {1: 2}\n", "f.yaml:2: namespace: 1 is not a field of namespace; its fields are name, tags, denyByDefault, strictPaths, errors, use"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -51,7 +51,7 @@ func TestDev(t *testing.T) {
 	p.save("hello.ts", "export const requestModifier = () => {};\n")
 	p.await("~ module hello")
 	p.get("/hello/ada", http.StatusNotImplemented, "")
-	p.await("resources.yaml:10: route hello has no service, and module hello has no requestHandler\n")
+	p.await("resources.yaml:11: route hello has no service, and module hello has no requestHandler\n")
 
 	p.save("resources.yaml", "modules: [{ name: hello, payloadFile: new.ts }]\n")
 	p.await("resources.yaml:1: module: payloadFile: open ")

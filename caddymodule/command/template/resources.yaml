@@ -1,6 +1,7 @@
 # The gateway's resources: routes, services, modules and more.
 namespaces:
   - name: default
+    denyByDefault: true # each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
     strictPaths: true # /Admin and /admin/ cannot avoid the authentication of /admin
     errors: json # 404, 401 and other errors of the gateway have a JSON body
 modules:
@@ -11,6 +12,7 @@ routes:
     paths: ["/hello/{name}"]
     methods: [GET]
     modules: [hello]
+    public: true
 services:
   - name: backend # a route proxies to it with "service: backend"
     urls: [http://localhost:3000]
