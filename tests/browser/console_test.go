@@ -83,6 +83,7 @@ func TestConsole(t *testing.T) {
 		{"switcher", c.Site, consoleSwitcher},
 		{"relations", "http://" + c.Raft, consoleRelations},
 		{"accessibility", c.Site, consoleAccessibility},
+		{"guard step", c.Site, consoleGuardStep},
 		{"lost server", c.Site, consoleLostServer},
 		{"many routes", c.Site, consoleManyRoutes},
 		{"token", "http://" + c.Raft, consoleToken},
@@ -206,6 +207,23 @@ func consoleOrder(t *testing.T, c *harness.Caddy, p page) {
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
 	want(t, get(t, c, "route/default/steps"), `"use":[{"cache":{}},{"cors":{"max_age":"5m","origins":"*"}},{"ip":{"deny":"10.0.0.1"}}]`)
+}
+
+func consoleGuardStep(t *testing.T, c *harness.Caddy, p page) {
+	put(t, c, "module/default/door", `{"payload": `+encoded(`export const requestModifier = () => {}`)+`}`)
+	put(t, c, "route/default/door", `{"paths": ["/door"], "use": [{"guard": true, "module": "door"}, {"caddy": "respond 403"}]}`)
+	p.show("#/route/default/door")
+	p.see(".policies summary", "door guard")
+	p.run(`{
+		const [module, caddy] = document.querySelectorAll(".policies > li"), when = module.querySelector("[data-at=when]");
+		when.value = "method('GET')";
+		when.dispatchEvent(new Event("input"));
+		String(caddy.querySelector("[data-at=guard]").click());
+	}`)
+	p.checked()
+	p.press("button", "Save")
+	p.see(".notice", "is saved")
+	want(t, get(t, c, "route/default/door"), `"use":[{"module":"door","when":"method('GET')","guard":true},{"caddy":"respond 403","guard":true}]`)
 }
 
 func consoleDelete(t *testing.T, c *harness.Caddy, p page) {

@@ -58,6 +58,8 @@ func TestFirstSteps(t *testing.T) {
 		enter(p, "prefix", "shop/")
 		p.press("button", "Create service and route")
 		request(p, "/")
+		want(t, get(t, c, "namespace/default"), `"denyByDefault":true,"strictPaths":true`)
+		want(t, get(t, c, "service/default/api"), `"requestTimeout":"30s"`)
 		p.press("a", "Show the charts")
 		p.see(".ranking.routes", "None has failed")
 	})
@@ -68,6 +70,9 @@ func TestFirstSteps(t *testing.T) {
 		p.see(".plan .problem", "api.yaml:1")
 		choose(p, "openapi: 3.0.3\ninfo: {title: pets}\npaths: {/pets: {post: {operationId: add}}, '/pets/{id}': {get: {operationId: pet}}}")
 		p.see(".plan .problem", "no server host")
+		enter(p, "upstream", upstream)
+		p.see(".plan .problem", "it has no guard")
+		put(t, c, "namespace/default", `{}`)
 		enter(p, "upstream", upstream)
 		p.see(".plan", "1 service, 2 routes")
 		if got := get(t, c, "route/default/pet"); got != "404" {

@@ -77,9 +77,16 @@ function policyRow(step: Step, open: boolean, changed: () => void, remove: () =>
   const when = line("when", step.when ?? "", update, {
     placeholder: "always; or an expression such as method('POST')",
   });
+  const guard =
+    (name === "module" || name === "caddy" || typeof step.guard === "boolean") &&
+    check("guard", step.guard === true, update);
   const typed = (): Step => {
     const condition = when.value() as string | undefined;
-    return { ...options.value(), ...(condition && { when: condition }) };
+    return {
+      ...options.value(),
+      ...(condition && { when: condition }),
+      ...(guard && guard.value() === true && { guard: true }),
+    };
   };
   const start = typed();
   const value = () => (same(typed(), start) ? step : typed()); // untouched, it keeps its order and spelling
@@ -103,6 +110,11 @@ function policyRow(step: Step, open: boolean, changed: () => void, remove: () =>
       h("p", { class: "help" }, ...prose(policy?.help ?? "Runs the hooks of a module.")),
       ...options.rows,
       row({ name: "when", label: "Condition", help: "When the policy runs." }, when),
+      guard &&
+        row(
+          { name: "guard", help: "It admits only the clients that may use the route, so it counts for denyByDefault." },
+          guard,
+        ),
     ),
     button("Remove", remove, { class: "quiet", "aria-label": `Remove ${name}` }),
   );
@@ -112,12 +124,13 @@ function policyRow(step: Step, open: boolean, changed: () => void, remove: () =>
 
 /** The options of a step on one line. */
 function brief(name: string, step: Step): string {
-  if (name === "module") return [step.module, step.when && `when ${step.when}`].filter(Boolean).join(" ");
+  const flags = [step.guard === true && "guard", step.when && `when ${step.when}`];
+  if (name === "module") return [step.module, ...flags].filter(Boolean).join(" ");
   const options = step[name];
   const texts = isObject(options)
     ? Object.entries(options).map(([key, v]) => `${key}: ${typeof v === "string" ? v : flow(v)}`)
     : [scalar(options ?? "")];
-  return [...texts, step.when && `when ${step.when}`].filter(Boolean).join(" · ");
+  return [...texts, ...flags].filter(Boolean).join(" · ");
 }
 
 function moduleForm(step: Step, changed: () => void) {

@@ -1,5 +1,8 @@
-import { apply } from "../forms/change.ts";
+import { apply, type Operation } from "../forms/change.ts";
+import { written } from "../forms/values.ts";
+import { isEverywhere } from "../shared/access.ts";
 import { fill, h } from "../shared/dom.ts";
+import { kindOf } from "../shared/registry.ts";
 import { list } from "../shared/store.ts";
 import type { Created } from "./firstrequest.ts";
 import { labelled } from "./input.ts";
@@ -13,7 +16,16 @@ async function freeName(namespace: string): Promise<string> {
   return name;
 }
 
-/** A form that creates a service and a route for an upstream URL. It replaces nothing. */
+/** Turns on denyByDefault and strictPaths if the token may, unless the namespace has routes that this could close. */
+async function secureDefaults(name: string): Promise<Operation[]> {
+  if (!isEverywhere() || (await list("route", name)).length) return [];
+  const namespace = (await list("namespace")).find((n) => n.name === name);
+  if (!namespace || (namespace.denyByDefault && namespace.strictPaths)) return [];
+  const put = { ...written(kindOf("namespace")!, namespace), denyByDefault: true, strictPaths: true };
+  return [{ kind: "namespace", put, ifVersion: namespace.version! }];
+}
+
+/** A form that creates a service and a route for an upstream URL. It replaces no service or route. */
 export function upstreamForm(namespace: string, done: (created: Created) => void): HTMLElement {
   const url = h("input", { name: "url", required: true, inputmode: "url", placeholder: "http://localhost:9000" }),
     prefix = h("input", { name: "prefix", required: true, value: "/" }),
@@ -33,10 +45,13 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       methods: ["*"],
       service: key.name,
       stripPath: base !== "",
+      public: true,
     };
+    const service = { urls: [url.value.trim()], requestTimeout: "30s", totalTimeout: "1m" };
     const { results, warnings } = await apply([
-      { kind: "service", put: { ...key, urls: [url.value.trim()] }, ifVersion: 0 },
+      { kind: "service", put: { ...key, ...service }, ifVersion: 0 },
       { kind: "route", put: { ...key, ...route }, ifVersion: 0 },
+      ...(await secureDefaults(namespace)),
     ]);
     done({ results, warnings });
   };
@@ -55,6 +70,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       "p",
       { class: "muted" },
       `Creates a service and a route in the namespace ${namespace}. The route is public until you add a policy.`,
+      isEverywhere() && " If it is the first, the namespace gets denyByDefault and strictPaths.",
     ),
     labelled("Upstream URL", url, "The address of your API, as the gateway reaches it."),
     labelled("Path prefix", prefix, "It is removed before a request is proxied."),

@@ -8,7 +8,9 @@ export interface Endpoint {
   access: keyof typeof levels;
   namespace: string;
   route: string;
-  guards: { name: string; when?: string }[];
+  guards: { name: string; when?: string; partial?: boolean }[];
+  public?: boolean;
+  denial?: { all: boolean; reason: string };
   sharesServiceWith?: string;
   bypass?: { path: string; route: string };
 }
@@ -22,6 +24,7 @@ const levels = {
     text: "Requests that meet no condition skip the guards:",
   },
   guarded: { label: "Guarded", tone: "good", text: "Requests must pass" },
+  denied: { label: "Denied", tone: "bad", text: "All requests get 403 from denyByDefault." },
 } as const;
 
 /** The endpoints of a namespace, or of all for "". */
@@ -46,13 +49,18 @@ export function accessCard(route: Resource): Card {
 function render(paths: Endpoint[]): Child[] {
   const [first] = paths;
   if (!first) return [note("The route is not in this node's routing table.")];
-  const { access, guards, namespace, sharesServiceWith } = first;
+  const { access, guards, namespace, sharesServiceWith, denial } = first;
   const routeLink = (name: string) => link(["route", namespace, name], name);
   const bypass = paths.find((e) => e.bypass)?.bypass;
-  const names = guards.map((guard) => guard.name + (guard.when ? ` when ${guard.when}` : "")).join(", ");
+  const names = guards
+    .filter((guard) => !guard.partial && access !== "denied")
+    .map((guard) => guard.name + (guard.when ? ` when ${guard.when}` : ""))
+    .join(", ");
   return [
     h("p", {}, accessBadge(access)),
     h("p", {}, levels[access].text, names && ` ${names}.`),
+    first.public && note("The route is declared public."),
+    denial && note(`With denyByDefault, ${denial.all ? "all" : "some"} requests get 403, because ${denial.reason}.`),
     sharesServiceWith && note("The guarded route ", routeLink(sharesServiceWith), " has the same service."),
     bypass &&
       note(

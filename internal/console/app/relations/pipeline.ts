@@ -17,6 +17,7 @@ export function pipelineCard(route: Resource): Card {
           "span",
           {},
           step.module ? moduleLink(step.module) : policyOf(step),
+          step.guard === true && " (guard)",
           step.when && h("code", {}, ` when ${step.when}`),
         ),
         h("span", { class: "muted" }, origin instanceof Node ? origin.cloneNode(true) : origin),

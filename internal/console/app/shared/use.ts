@@ -1,7 +1,13 @@
 import type { Resource } from "./registry.ts";
 
 /** A step of a list `use`: one member names the policy and has its options. */
-export type Step = { [policy: string]: unknown; when?: string; module?: string; options?: unknown };
+export type Step = {
+  [policy: string]: unknown;
+  when?: string;
+  guard?: boolean;
+  module?: string;
+  options?: unknown;
+};
 
 export function stepsOf(resource: Resource | undefined): Step[] {
   return (resource?.use ?? []) as Step[];
@@ -9,5 +15,7 @@ export function stepsOf(resource: Resource | undefined): Step[] {
 
 /** The policy that a step runs, or "module". */
 export function policyOf(step: Step): string {
-  return "module" in step ? "module" : (Object.keys(step).find((key) => key !== "when") ?? "");
+  if ("module" in step) return "module";
+  const keys = Object.keys(step).filter((key) => key !== "when");
+  return keys.find((key) => key !== "guard") ?? keys[0] ?? "";
 }
