@@ -59,7 +59,7 @@ func TestFirstSteps(t *testing.T) {
 		p.press("button", "Create service and route")
 		request(p, "/")
 		want(t, get(t, c, "namespace/default"), `"denyByDefault":true,"strictPaths":true`)
-		want(t, get(t, c, "service/default/api"), `"requestTimeout":"30s"`)
+		want(t, get(t, c, "service/default/api"), `"requestTimeout":30000000000`)
 		p.press("a", "Show the charts")
 		p.see(".ranking.routes", "None has failed")
 	})
