@@ -13,6 +13,8 @@ declare namespace DGate {
 		name: string;
 		/** Free-form labels, visible to modules. */
 		tags?: string[];
+		/** Respond with 403 unless a guard has accepted the request or its route is public. */
+		denyByDefault?: boolean;
 		/** Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore. */
 		strictPaths?: boolean;
 		/** json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds. */
@@ -53,6 +55,8 @@ declare namespace DGate {
 		http2Only?: boolean;
 		/** Do not send X-DGate-* headers upstream. */
 		hideDGateHeaders?: boolean;
+		/** The upstream reinterprets no path: it decodes no %2F, merges no slashes and resolves no dots. Turns off the checks for ambiguous paths. */
+		literalPaths?: boolean;
 		/** Drop the client's query parameters. */
 		disableQueryParams?: boolean;
 		/** Free-form labels, visible to modules. */
@@ -91,6 +95,8 @@ declare namespace DGate {
 		methods: string[];
 		/** Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches. */
 		when?: string;
+		/** The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none. */
+		public?: boolean;
 		/** Send the client's Host header upstream instead of the service's. */
 		preserveHost?: boolean;
 		/** Remove the matched part of the path before proxying. */
