@@ -151,7 +151,7 @@ func startGo(t *testing.T) pageServer {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Upstream", "go")
 		r = r.Clone(r.Context())
-		r.Method = strings.ToUpper(r.Method)
+		r.Method = strings.ToUpper(strings.Replace(r.Method, "head", "get", 1)) // to the gateway, the response to "head" has a body
 		mux.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
