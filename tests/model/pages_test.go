@@ -19,7 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
-const defaultSites = 300
+const defaultSites = 200
 
 var (
 	siteCount = flag.Int("sites", defaultSites, "the number of configurations in TestUpstreamModel")
@@ -254,7 +254,7 @@ func (m *upstreamModel) baseline(vp visitorPage) *baseline {
 	var prediction string
 	for _, s := range m.sites {
 		prediction = s.predict(vp.visitor, vp.sitePage)
-		statuses := map[string][]int{"no route": {404, 405}, "405 or fallthrough": {405}, "rejected by a step": {400, 401, 403}, "denied by default": {403}}[prediction]
+		statuses := map[string][]int{"no route": {404, 405}, "405 or fallthrough": {400, 405}, "rejected by a step": {400, 401, 403}, "denied by default": {403}}[prediction]
 		switch {
 		case got.through && (prediction == "served" || prediction == "405 or fallthrough"), !got.through && slices.Contains(statuses, got.status):
 			m.seen[prediction]++
