@@ -3,9 +3,7 @@
 package caddymodule
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -144,9 +142,7 @@ func (*App) CaddyModule() caddy.ModuleInfo {
 func (a *App) UnmarshalJSON(data []byte) error {
 	type fields App // without this method
 	a.stores = true
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.DisallowUnknownFields()
-	return dec.Decode((*fields)(a))
+	return resource.StrictJSON(data, (*fields)(a))
 }
 
 // Provision implements [caddy.Provisioner]. It opens nothing: `caddy validate` provisions too,
@@ -260,11 +256,11 @@ func (a *App) Start() error {
 	if !a.stores && !open {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
-	defer cancel()
-	if err := a.node.Start(ctx); err != nil {
+	if err := a.node.Start(a.ctx); err != nil { // the store has its own limit, which allows for rebuilding its state
 		return err
 	}
+	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
+	defer cancel()
 	if open {
 		a.node.Unlock(ctx) // with the keys of this configuration
 	}

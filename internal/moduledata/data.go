@@ -44,7 +44,6 @@ func (d *Data) view(ctx context.Context, fn func(reader) error) error {
 	return db.View(func(r *state.Reader) error { return fn(reader{r, db, change.ViewOf(ctx), rehearsal.Of(ctx)}) })
 }
 
-// decode reads the resource in a record.
 func decode[T resource.Object](rec state.Record) (obj T, err error) {
 	found, err := rec.Object()
 	if err != nil {
@@ -53,7 +52,6 @@ func decode[T resource.Object](rec state.Record) (obj T, err error) {
 	return found.(T), nil
 }
 
-// remove removes a resource.
 func (d *Data) remove(ctx context.Context, key resource.Key, cond state.Condition) error {
 	w, err := d.writer(ctx)
 	if err != nil {
@@ -67,3 +65,31 @@ var (
 	_ hoststate.Store = (*Data)(nil)
 	_ secret.Source   = (*Data)(nil)
 )
+
+// Secret implements the host module's source.
+func (d *Data) Secret(ctx context.Context, namespace, name string) (value string, ok bool, err error) {
+	key := resource.MustKind("secret").KeyOf(namespace, name)
+	var rec state.Record
+	err = d.view(ctx, func(r reader) (err error) {
+		rec, ok, err = r.get(key)
+		return err
+	})
+	if !ok || err != nil {
+		return "", false, err
+	}
+	stored, err := decode[*resource.Secret](rec)
+	if err != nil {
+		return "", false, err
+	}
+	value, err = d.keys.Open(key, "data", stored.Data)
+	return value, err == nil, err
+}
+
+// Applied returns the index of the last change that this node has applied.
+func (d *Data) Applied(ctx context.Context) (uint64, error) {
+	db, err := d.consumers.open(ctx, d) // which keeps the store at hand
+	if err != nil {
+		return 0, err
+	}
+	return db.Applied(), nil
+}

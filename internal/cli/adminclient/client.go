@@ -261,7 +261,6 @@ func (c *Client) request(ctx context.Context, call Call, target *url.URL, body i
 	return req, nil
 }
 
-// authorize adds the credentials.
 func (c *Client) authorize(req *http.Request) {
 	switch {
 	case c.options.Token != "":
@@ -294,8 +293,7 @@ func sameOrigin(a, b *url.URL) bool { return a.Scheme == b.Scheme && a.Host == b
 
 // withHint says what to do where the text of the transport does not.
 func (c *Client) withHint(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "dial" && !c.options.Original {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !c.options.Original {
 		return fmt.Errorf("%w (is Caddy running? Set its admin address with --admin or DGATE_ADMIN_API)", err)
 	}
 	return err

@@ -3,7 +3,9 @@ package adminclient
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -33,8 +35,6 @@ func (c Condition) header() http.Header {
 
 // Written is the answer to a PUT.
 type Written struct {
-	// Created is true if there was no such resource before.
-	Created bool
 	// Object is the resource as it is stored now.
 	Object json.RawMessage
 	// Warnings are things to look at, although the resource was accepted.
@@ -56,11 +56,11 @@ func (c *Client) PutUntil(ctx context.Context, key resource.Key, expiresAt strin
 	if expiresAt != "" {
 		call.Query = url.Values{"expiresAt": {expiresAt}}
 	}
-	body, answer, err := c.envelope(ctx, call)
+	body, _, err := c.envelope(ctx, call)
 	if err != nil {
 		return nil, err
 	}
-	return &Written{Created: answer.Status == http.StatusCreated, Object: body.Data, Warnings: body.Warnings}, nil
+	return &Written{Object: body.Data, Warnings: body.Warnings}, nil
 }
 
 // Get reads a resource, or the subresource with that path, such as the health of a service.
@@ -160,7 +160,6 @@ func (c *Client) envelope(ctx context.Context, call Call) (body envelope, answer
 	return body, answer, nil
 }
 
-// itemPath is where one resource is.
 func itemPath(key resource.Key) ([]string, error) {
 	kind, ok := resource.ByName(key.Kind)
 	if !ok {
@@ -180,4 +179,31 @@ func itemPath(key resource.Key) ([]string, error) {
 func unexpected(answer *Answer) error {
 	kind, _, _ := strings.Cut(answer.Header.Get("Content-Type"), ";")
 	return fmt.Errorf("unexpected response (%d, %s); is --admin right?", answer.Status, printable(kind))
+}
+
+// strictQuery returns the query for a write in strict mode. It first checks that the server has that mode:
+// an older one would ignore the parameter and store the change. Dry runs still return their plan and warnings.
+func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values, error) {
+	strict := url.Values{"strict": {"true"}}
+	response, err := c.Untraced().Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strict})
+	switch {
+	case err != nil:
+		return nil, err
+	case response.Header.Get("X-DGate-Strict") == "":
+		return nil, errors.New("the server does not support --strict; upgrade it, or omit the flag")
+	case query.Has("dryRun"):
+		return query, nil
+	}
+	maps.Copy(strict, query)
+	return strict, nil
+}
+
+func (c *Client) warn(warnings []string) {
+	if c.options.Warn == nil {
+		return
+	}
+	for i, w := range warnings {
+		warnings[i] = printable(w)
+	}
+	c.options.Warn(warnings)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -12,10 +13,10 @@ import (
 // hostWarnings reports the names in the hosts of routes that the domains do not lead to the route's namespace. A
 // namespace without domains may be selected by a site, and changes of domains are left to the next check.
 func (c *checker) hostWarnings() {
+	if slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Target().Kind == "domain" }) {
+		return
+	}
 	for _, ch := range c.changes {
-		if ch.Target().Kind == "domain" {
-			return
-		}
 		route, ok := ch.Object.(*resource.Route)
 		if !ok || len(route.Hosts) == 0 || route.Validate() != nil {
 			continue
@@ -24,9 +25,9 @@ func (c *checker) hostWarnings() {
 			n := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
 			switch {
 			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
-			case c.table.Domains.Find(host.Text) != nil && n != nil:
+			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined:
 				c.warn("route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i], n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name)
-			case c.table.Domains.Owners[route.Namespace]:
+			case c.table.Domains.Find(host.Text) != nil && n != nil, c.table.Domains.Owners[route.Namespace]:
 				c.warn("route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i])
 			}
 		}
@@ -55,7 +56,7 @@ func (c *checker) closingWarnings() {
 	}
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
-		if ok && (d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace) {
+		if ok && (d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace && !ch.Confined) {
 			c.warn("domain %s is the first in the namespace %s, which no longer serves other hosts: they get 404 unless a lower-priority domain with the pattern * matches them",
 				d.Name, open.Resource.Name)
 			return
