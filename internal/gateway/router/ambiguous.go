@@ -46,7 +46,7 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 				return err
 			}
 		}
-	} else if len(s.guards) == 0 {
+	} else if len(s.guards) == 0 && s.repeats == 0 {
 		return nil
 	}
 	upper := strings.ToUpper(method) // some frameworks accept "get"
@@ -63,6 +63,9 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 			}
 			if s.reading = ""; i > 0 || s.nth > 0 {
 				c = s.lookup(method, path)
+			}
+			if c == nil && s.nth > 0 && i == 0 && m.Route.denyByDefault && m.Route.Resource.Public {
+				return httpmsg.Errorf(http.StatusBadRequest, "ambiguous request: with one of its repeated values, it is not public (denyByDefault)")
 			}
 			if err := s.checkReading(m, c, method, path); err != nil {
 				return err
