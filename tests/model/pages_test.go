@@ -375,9 +375,6 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 
 // knownLimit names the limit of the gateway that lets a spelling get a page, or returns "".
 func (m *upstreamModel) knownLimit(w wire, got, plain reply) string {
-	if m.sites[0].upstream.name == "nginx" && (strings.Contains(w.query, "Action") || strings.Contains(w.query, "%61ction")) {
-		return "nginx's $arg_ ignores the letter case of a name, and does not decode it"
-	}
 	for _, s := range m.sites {
 		var served siteRoute // it has no pattern after fallthrough
 		if number, err := strconv.Atoi(strings.TrimPrefix(got.header.Get("X-Route"), "r")); err == nil && number < len(s.routes) {
