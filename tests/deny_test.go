@@ -23,6 +23,7 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 	g.on("/when", keyAuthWhen("method('POST')"))
 	g.on("/query", keyAuthWhen("query({'action': 'show'})"))
 	g.on("/feed", fields{"public": true, "when": "query({'action': 'show'})"})
+	g.on("/part/*", keyAuthWhen("!{path}.startsWith('/part/closed/')"))
 	g.on("/denylist", use(with("ip", fields{"deny": "192.0.2.1"})))
 	g.on("/allowlist", use(with("ip", fields{"allow": "127.0.0.0/8"})))
 	g.on("/optional", use(with("auth", fields{"any": []any{key}, "optional": true})))
@@ -54,6 +55,8 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		403 GET /query?action=show&action=drop key
 		200 GET /feed?action=show&action=show
 		400 GET /feed?action=show&action=drop
+		200 GET /part//other key
+		403 GET /part//closed/x key
 		403 GET /denylist
 		200 GET /allowlist
 		403 GET /optional key

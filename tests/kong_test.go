@@ -198,7 +198,7 @@ func TestImportKong(t *testing.T) {
 		{"GET /files/a%2Fb.txt", "", 404, ""},
 		{"GET /files//a.txt", "", 400, ""},
 		{"GET /files/x/../a.txt", "", 400, ""},
-		{"GET /host", "Host: Shop.example", 200, "host=Shop.example"},
+		{"GET /host", "Host: Shop.example", 200, "host=shop.example"},
 		{"GET /host", "Host: other.example", 404, ""},
 	} {
 		words, header := append(strings.Fields(c.request), ""), http.Header{}

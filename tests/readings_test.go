@@ -152,6 +152,10 @@ func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 	g.on("/*", use(with("cors", fields{"origins": "*"}), with("cache", fields{"ttl": "1h"})))
 	g.on("/npm/{package}/{version}", use(with("key-auth", fields{"headers": fields{"X-User": "id"}})))
 	g.on("/login", use(with("rate-limit", fields{"limit": 2, "window": "1h", "by": "{path.user}{client_ip}"})))
+	g.on("/users/{id}/*", use(with("rate-limit", fields{"limit": 9, "window": "1h", "by": "{path.id}"})))
+	once := fields{"name": "once", "limit": 1, "window": "1h"}
+	g.on("/once/{x}", use(fields{"rate-limit": once, "when": "method('GET')"}))
+	g.on("/once/{y}/{z}", use(with("rate-limit", once)))
 	g.on("/checked", use(with("validate", fields{"query": fields{"type": "object"}})))
 	g.on("/small", use(with("caddy", "request_body {\nmax_size 1KB\n}")))
 	g.on("/module/*", use(fields{"module": "check"}))
@@ -164,6 +168,10 @@ func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 		200 POST /login/
 		429 POST /LOGIN
 		429 POST /login
+		200 GET /users/ada/a%2Fb
+		400 GET /users/%2Fada/x
+		200 GET /once/a%2Fb
+		429 GET /once/a%2Fb
 		400 GET /checked/
 		400 GET //small
 		400 GET //module/x key

@@ -33,11 +33,17 @@ func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambig
 	return ambiguity != nil, ambiguity, nil
 }
 
-// admits reports whether a step that runs counts as a guard. It does not if its condition is false for one of the
-// repeated values, because the upstream may use that one.
+// admits reports whether a step that runs counts as a guard. It does not if its condition is false for a reading of the
+// path or for one of the repeated values, because the upstream may use that one.
 func (st *step) admits(chain *request.Chain, r *http.Request) bool {
-	return st.class.Admits && (st.when == nil || st.when.Repeats(r) == 0 ||
-		st.when.MatchEveryValue(r, func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, r.URL.Path, name) }))
+	if !st.class.Admits || st.when == nil {
+		return st.class.Admits
+	}
+	params := func(u *url.URL) func(string) string {
+		return func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) }
+	}
+	return (st.when.Repeats(r) == 0 || st.when.MatchEveryValue(r, params(r.URL))) &&
+		chain.Match.Routing.CheckSkipped(st.index, r.URL, func(u *url.URL) bool { return !st.when.MatchAny(r, u, params(u)) }) == nil
 }
 
 // applies evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice is

@@ -110,7 +110,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	for i := int(l.from); i < len(l.steps); i++ {
 		st, next := &l.steps[i], &l.links[i+1]
 		applies, ambiguity, err := st.selects(&l.chain, r)
-		if applies && unadmitted && next.admits && !st.admits(&l.chain, r) {
+		if applies && unadmitted && next.admits && (ambiguity != nil || !st.admits(&l.chain, r)) {
 			next.admits = false
 		}
 		switch {

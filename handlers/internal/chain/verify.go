@@ -66,7 +66,7 @@ func (s *Set) verifyAs(other *gateway.Route, m gateway.Match, w http.ResponseWri
 				identity[name] = verified.Header[name]
 			}
 		}
-		passed = true
+		request.StateOf(r).Counted, passed = request.StateOf(verified).Counted, true // a named limit counts it once
 		return nil
 	})
 	limited := false

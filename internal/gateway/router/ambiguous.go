@@ -40,7 +40,7 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
 			return ambiguousPath("an upstream may find a dot segment in %q", m.Path)
 		}
-		if m.Route.denyByDefault && m.Route.Resource.Public || s.hasOtherGuards(m.Route) {
+		if m.Route.denyByDefault && m.Route.Resource.Public || m.Route.judgesParams || s.hasOtherGuards(m.Route) {
 			var err *httpmsg.StatusError
 			if readings, err = m.readings(); err != nil {
 				return err
@@ -49,6 +49,7 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 	} else if len(s.guards) == 0 && s.repeats == 0 {
 		return nil
 	}
+	matched := c
 	upper := strings.ToUpper(method) // some frameworks accept "get"
 	methods := [...]string{method, upper, upper}
 	if m.Route == unrouted { // the plain request would get 405 rather than fall through
@@ -76,6 +77,9 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 				if owner == nil && m.Route.denyByDefault && m.Route.Resource.Public && s.nth == 0 && i == 0 {
 					return ambiguousPath("an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading)
 				}
+				if owner != nil && owner.Route == m.Route && m.Route.judgesParams && !slices.Equal(s.params(matched, path), s.params(owner, s.reading)) {
+					return ambiguousPath("an upstream may read %q as %q, with other parameters than a step of route %s sees", m.Path, s.reading, m.Route.Resource.Name)
+				}
 				if err := s.checkReading(m, owner, method, s.reading); err != nil {
 					return err
 				}
@@ -83,6 +87,14 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 		}
 	}
 	return nil
+}
+
+// params returns the parameters of an entry for a path that it matches, without the wildcard.
+func (s *search) params(c *Entry, path string) []urlpath.Param {
+	if s.matches(c.matcher, path); c.matcher.Wildcard() {
+		s.values = s.values[:len(s.values)-1]
+	}
+	return paramsOf(c.matcher, s.values)
 }
 
 // unrouted stands for the handler to which a request without a route falls through. It has no steps.

@@ -51,7 +51,7 @@ func (p *Route) setGuards(owners []resource.Key) {
 		g := guardOf(step)
 		g.Known, g.portable = traits.Guard != policyinfo.UnknownGuard, traits.Portable
 		if hasParams && resource.PathParams(g.Options) != nil { // a request of another route lacks their values
-			g.portable = false
+			g.portable, p.judgesParams = false, p.judgesParams || !traits.NeverRejects
 		}
 		if traits.OwnCounters && owners != nil {
 			g.counters = owners[i]

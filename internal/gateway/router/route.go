@@ -25,6 +25,7 @@ type Route struct {
 	checks         []Guard // what another reading must not avoid: Protections, then all else that can reject
 	stepGuards     []Guard // by index in Steps
 	denyByDefault  bool
+	judgesParams   bool                   // a step that can reject has a path parameter in its options
 	condition      *condition             // nil: none
 	template       *resource.Rewrite      // nil without rewrite
 	preflights     bool                   // whether a step responds to all CORS preflight requests
