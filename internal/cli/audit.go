@@ -73,9 +73,9 @@ func hostList(hosts []string) string {
 }
 
 func guardList(e audit.Endpoint) string {
-	names := make([]string, len(e.Guards))
+	var names []string
 	for i, g := range e.Guards {
-		names[i] = g.Name
+		names = append(names, g.Name)
 		if g.Unknown {
 			names[i] += "?"
 		}

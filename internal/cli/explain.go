@@ -101,7 +101,9 @@ func stepState(s explain.Step) string {
 	if len(s.Hooks) > 0 {
 		text += ", " + strings.Join(s.Hooks, ", ")
 	}
-	if s.When == "" {
+	if s.When == "" && s.State == explain.Skipped {
+		return text + ", skipped: " + s.Why
+	} else if s.When == "" {
 		return text
 	}
 	state := map[string]string{explain.Runs: "runs", explain.Skipped: "skipped", explain.Depends: "depends " + s.Why}[s.State]

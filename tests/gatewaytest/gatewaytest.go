@@ -30,6 +30,8 @@ func init() {
 	for name, traits := range map[string]policyinfo.Traits{
 		"blocklist": {Guard: policyinfo.PartialGuard, KeepsRequest: true},
 		"opaque":    {Opaque: true},
+		"check":     {Guard: policyinfo.NoGuard, KeepsRequest: true},
+		"copy":      {Guard: policyinfo.NoGuard, KeepsRequest: true, NeverRejects: true, Delivers: true},
 	} {
 		policyinfo.Register(policyinfo.Entry{Policy: policyinfo.Policy{Name: name}, Traits: func(json.RawMessage) policyinfo.Traits { return traits }})
 	}
@@ -45,8 +47,8 @@ func init() {
 
 // ParseChanges reads changes between semicolons: "route ns/name GET,PUT /a,/b step…", "service s step…",
 // "namespace n step…", "domain ns/name pattern…", "module m hook" and "-kind name". A step is a policy or JSON;
-// ">s" sets the service, "+m" the entry module, "strip" stripPath, "strict" strictPaths, "deny" denyByDefault, and
-// "public" public; "@a,b" sets the hosts, "?c" the condition, and "=/x" the rewrite of a route.
+// ">s" sets the service, "+m" the entry module, "strip" stripPath, "strict" strictPaths, "deny" denyByDefault,
+// "literal" literalPaths and "public" public; "@a,b" sets the hosts, "?c" the condition, and "=/x" the rewrite of a route.
 func ParseChanges(text string) (changes []change.Change) {
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ';' }) {
 		words := strings.Fields(line)
@@ -78,7 +80,7 @@ func ParseChanges(text string) (changes []change.Change) {
 				route.StripPath = true
 			case arg == "public":
 				route.Public = true
-			case arg != "strict" && arg != "deny":
+			case arg != "strict" && arg != "deny" && arg != "literal":
 				steps = append(steps, `{"`+arg+`":{}}`)
 			}
 		}
@@ -88,7 +90,7 @@ func ParseChanges(text string) (changes []change.Change) {
 		case "route":
 			c.Object = route
 		case "service":
-			c.Object = &resource.Service{Name: name, Namespace: ns, URLs: []string{"http://a"}, Use: route.Use}
+			c.Object = &resource.Service{Name: name, Namespace: ns, URLs: []string{"http://a"}, Use: route.Use, LiteralPaths: slices.Contains(args, "literal")}
 		case "namespace":
 			c.Object = &resource.Namespace{Name: name, Use: route.Use, StrictPaths: slices.Contains(args, "strict"), DenyByDefault: slices.Contains(args, "deny")}
 		case "domain":

@@ -302,7 +302,7 @@ func (m *upstreamModel) try(vp visitorPage, respellings []respelling) {
 		return
 	}
 	var names []string
-	for i := len(respellings) - 1; i >= 0; i-- {
+	for i := range slices.Backward(respellings) {
 		fewer := slices.Delete(slices.Clone(respellings), i, i+1)
 		if k, d := m.judge(vp, fewer); k != "" {
 			respellings, kind, detail = fewer, k, d

@@ -1,24 +1,40 @@
 package directives
 
 import (
+	"regexp"
+
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 )
 
+var (
+	// informative matches the request headers that tell an upstream about a request without selecting its response.
+	informative = regexp.MustCompile(`^(?i)[+]?(x-real-ip|x-forwarded-for|forwarded|x-request-id|x-correlation-id|traceparent|tracestate):?$`)
+	// user matches the placeholders of the authenticated user, for whom a cache keeps separate responses.
+	user = regexp.MustCompile(`\{http\.auth\.user\.[^{}]*\}`)
+)
+
 // variesByRequest reports whether the directives can give different responses to requests for the same URL, as
-// `header X-Client {client_ip}` does. Request headers do not count: the upstream names those that matter in Vary. Nor
-// do the groups of regular expressions, whose source only the chain knows.
+// `header X-Client {client_ip}` does. So can a request header: Vary does not help, because the cache sees the header
+// before it is set. The groups of regular expressions do not count, because only the chain knows their source.
 func variesByRequest(text string) bool {
 	tokens, _ := caddyfile.Tokenize([]byte(text), "use") // Provision reports the error
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
-		if first := d.Val(); first == "request_header" || first == "log_append" {
-			d.RemainingArgs()
+		line := []string{d.Val()}
+		for d.NextArg() {
+			line = append(line, d.Val())
+		}
+		setsHeader := line[0] == "request_header"
+		if line[0] == "log_append" || setsHeader && len(line) == 3 && informative.MatchString(line[1]) {
 			continue
 		}
-		for more := true; more; more = d.NextArg() {
-			if request.VariesByRequest(options.Capture.ReplaceAllString(options.ExpandShorthands(d.Val()), "")) {
+		for _, word := range line {
+			if word = options.ExpandShorthands(word); setsHeader {
+				word = user.ReplaceAllString(word, "")
+			}
+			if request.VariesByRequest(options.Capture.ReplaceAllString(word, "")) {
 				return true
 			}
 		}

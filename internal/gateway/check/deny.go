@@ -49,6 +49,19 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 	return denial{true, "it has no guard: add one to use, such as key-auth, or set public: true"}
 }
 
+// skippedStep names the first step that never runs because no guard precedes it, or returns "".
+func (c classes) skippedStep(p *router.Route) string {
+	for _, step := range p.Steps {
+		g := asGuard(step)
+		if traits := c.traitsOf(g).Declared(step.Guard); traits.Admits {
+			break
+		} else if traits.Delivers && p.NeedsGuard() {
+			return g.String()
+		}
+	}
+	return ""
+}
+
 func has(prog *js.Program, h int) bool { return prog != nil && prog.Has(h) }
 
 // checkDenials rejects the changed routes that denyByDefault would close. It warns of those that it closes in part, and
@@ -67,6 +80,11 @@ func (c *checker) checkDenials() {
 			key, denied := to.Resource.Key(), e.denialOf(to, e.programs.after)
 			switch {
 			case denied.reason == "":
+				if skipped := e.skippedStep(to); skipped != "" && (c.changed[key] || from == nil || e.skippedStep(from) != skipped) {
+					if count++; count <= maxOpenings {
+						c.warn("route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard", name, key.Namespace, skipped)
+					}
+				}
 			case c.changed[key] && denied.all:
 				fe := resource.Invalid("use", "", "denyByDefault of namespace %s would respond to all requests of the route with 403, because %s", key.Namespace, denied.reason)
 				fe.Sentence = "use: " + fe.Problem
@@ -80,6 +98,6 @@ func (c *checker) checkDenials() {
 		}
 	}
 	if count > maxOpenings {
-		c.warn("and %d more routes whose requests get 403 from denyByDefault; audit lists them", count-maxOpenings)
+		c.warn("and %d more routes that denyByDefault affects; audit lists those that get 403", count-maxOpenings)
 	}
 }

@@ -62,7 +62,6 @@ func (c *checker) closingWarnings() {
 			return
 		}
 	}
-	return
 }
 
 // domainWarnings reports patterns and certificates that will not work as intended.

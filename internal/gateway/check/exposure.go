@@ -87,6 +87,9 @@ func (c *checker) exposureWarnings() {
 		if d.base != nil && losesStrictPaths(d.base, d) {
 			lax = append(lax, "namespace "+d.res.Name)
 		}
+		if d.base != nil && len(d.literal) > 0 && guardsDependOnPath(d.base) {
+			c.warn("service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally", abbreviate(d.literal))
+		}
 		if d.base != nil && d.base.Resource.DenyByDefault && !d.res.DenyByDefault {
 			c.warn("namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public", d.res.Name)
 		}
@@ -195,11 +198,12 @@ func (e *exposure) compareHost(move *hostMove, from *gateway.Namespace, to *draf
 
 // losesStrictPaths reports whether strictPaths ends where the guards of a request can depend on its path.
 func losesStrictPaths(before *gateway.Namespace, after *draft) bool {
-	if !before.Resource.StrictPaths || after.res.StrictPaths {
-		return false
-	}
+	return before.Resource.StrictPaths && !after.res.StrictPaths && guardsDependOnPath(before)
+}
+
+func guardsDependOnPath(n *gateway.Namespace) bool {
 	var other *gateway.Route
-	for _, p := range before.Routes {
+	for _, p := range n.Routes {
 		if other != nil && !slices.Equal(p.Guards, other.Guards) || slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return g.When != "" }) {
 			return true
 		}

@@ -19,6 +19,7 @@ type draft struct {
 	newUse   bool                         // whether its own steps or denyByDefault change
 	services map[string]*resource.Service // those whose steps change
 	routes   map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
+	literal  []string                     // the services that gain literalPaths
 	drafted  map[string]*router.Route
 	classes  classes
 }
@@ -47,7 +48,11 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 			d.res, d.newUse = obj, d.base == nil || !bytes.Equal(d.base.Resource.Use, obj.Use) || d.base.Resource.DenyByDefault != obj.DenyByDefault
 		case *resource.Service:
 			d := e.draft(obj.Namespace)
-			if old := d.service(obj.Name); old == nil || !bytes.Equal(old.Use, obj.Use) {
+			old := d.service(obj.Name)
+			if old != nil && obj.LiteralPaths && !old.LiteralPaths {
+				d.literal = append(d.literal, obj.Name)
+			}
+			if old == nil || !bytes.Equal(old.Use, obj.Use) {
 				d.services[obj.Name] = obj
 			}
 		case nil:

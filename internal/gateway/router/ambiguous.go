@@ -38,9 +38,12 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 	var readings []string
 	if !m.Route.LiteralPaths && m.ambiguous() {
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
+			if m.Route.Resource.Service == "" {
+				return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: a server may find a dot segment in %q", m.Path)
+			}
 			return ambiguousPath("an upstream may find a dot segment in %q", m.Path)
 		}
-		if m.Route.denyByDefault && m.Route.Resource.Public || m.Route.judgesParams || s.hasOtherGuards(m.Route) {
+		if m.Route.publishes() || m.Route.judgesParams || s.hasOtherGuards(m.Route) {
 			var err *httpmsg.StatusError
 			if readings, err = m.readings(); err != nil {
 				return err
@@ -65,7 +68,7 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 			if s.reading = ""; i > 0 || s.nth > 0 {
 				c = s.lookup(method, path)
 			}
-			if c == nil && s.nth > 0 && i == 0 && m.Route.denyByDefault && m.Route.Resource.Public {
+			if s.nth > 0 && i == 0 && m.Route.withholds(c) {
 				return httpmsg.Errorf(http.StatusBadRequest, "ambiguous request: with one of its repeated values, it is not public (denyByDefault)")
 			}
 			if err := s.checkReading(m, c, method, path); err != nil {
@@ -74,7 +77,7 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 			for _, reading := range readings {
 				s.reading = urlpath.Normalize(reading)
 				owner := s.lookup(method, s.reading)
-				if owner == nil && m.Route.denyByDefault && m.Route.Resource.Public && s.nth == 0 && i == 0 {
+				if s.nth == 0 && i == 0 && m.Route.withholds(owner) {
 					return ambiguousPath("an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading)
 				}
 				if owner != nil && owner.Route == m.Route && m.Route.judgesParams && !slices.Equal(s.params(matched, path), s.params(owner, s.reading)) {
@@ -87,6 +90,20 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 		}
 	}
 	return nil
+}
+
+// publishes reports whether the route opens a part of a service to everyone, and denyByDefault closes the rest.
+func (p *Route) publishes() bool {
+	return p.denyByDefault && p.Resource.Public && p.Resource.Service != ""
+}
+
+// withholds reports whether a reading of a request to p leaves what is known to be published of p's service. owner is
+// the entry that would serve the reading, or nil. Its steps speak for that service only if it forwards the same path there.
+func (p *Route) withholds(owner *Entry) bool {
+	if !p.publishes() || owner != nil && owner.Route == p {
+		return false
+	}
+	return owner == nil || owner.Route.Resource.Service != p.Resource.Service || owner.Route.RewriteKey != "" || p.RewriteKey != ""
 }
 
 // params returns the parameters of an entry for a path that it matches, without the wildcard.
@@ -134,7 +151,12 @@ func (s *search) require(m *Match, owner *Entry, method, reading string) *httpms
 	if owner == nil || owner.Route == m.Route || m.Route == unrouted && owner.Route.LiteralPaths && reading != urlpath.Normal(s.request.URL) {
 		return nil
 	}
-	for _, g := range owner.Route.checks {
+	return s.requireSteps(m, owner, owner.Route.checks, method, reading)
+}
+
+// requireSteps is require for some of the steps of an entry.
+func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, reading string) *httpmsg.StatusError {
+	for _, g := range steps {
 		if m.Route.Enforces(g) || g.portable && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route) {
 			continue
 		}
@@ -191,8 +213,13 @@ func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) 
 			return
 		}
 		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded)) // nothing reads the values of this match
-		if s.matches(c.folded(), folded) && !s.matches(c.matcher, path) && s.mayHold(c, method, path) {
-			err = s.require(m, c, method, c.Route.Resource.Paths[c.Index])
+		if !s.matches(c.folded(), folded) || s.matches(c.matcher, path) || !s.mayHold(c, method, path) {
+			return
+		}
+		if pattern := c.Route.Resource.Paths[c.Index]; owner != nil && areTwins(c, owner) {
+			err = s.requireSteps(m, c, c.Route.access, method, pattern)
+		} else {
+			err = s.require(m, c, method, pattern)
 		}
 	}
 	for tree := range s.trees(s.host) {
@@ -207,6 +234,15 @@ func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) 
 		tree.Visit(s.folded, visit)
 	}
 	return err
+}
+
+// areTwins reports whether two patterns without a wildcard differ only in letter case or a trailing slash. Who lists
+// both gives each its own validation and limits: otherwise one of them could never be reached.
+func areTwins(a, b *Entry) bool {
+	loose := func(c *Entry) resource.Pattern {
+		return resource.ParsePattern(strings.ToLower(strings.TrimSuffix(c.Pattern().Text, "/")))
+	}
+	return !a.matcher.Wildcard() && !b.matcher.Wildcard() && loose(a).Equivalent(loose(b))
 }
 
 // mayHold reports whether the condition of an entry can hold for some spelling of a path that its pattern does not match.

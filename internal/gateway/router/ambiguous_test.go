@@ -12,10 +12,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// guardedRoutes makes routes from lines of the form "name method pattern [strip] [key] [admin] [identify]".
+// guardedRoutes makes routes from lines of the form "name method pattern [strip] [key] [admin] [identify]
+// [check] [public] [>service]". If one is public, all are under denyByDefault.
 func guardedRoutes(t *testing.T, lines ...string) map[string]*Route {
 	t.Helper()
 	var routes []*resource.Route
+	deny := false
 	for _, line := range lines {
 		words := strings.Fields(line)
 		r := &resource.Route{Name: words[0], Methods: words[1:2], Paths: words[2:3], Service: "s"}
@@ -27,13 +29,26 @@ func guardedRoutes(t *testing.T, lines ...string) map[string]*Route {
 				r.Use = []byte(`[{"key-auth":{}}]`)
 			case "identify":
 				r.Use = []byte(`[{"identify":{}}]`)
+			case "check":
+				r.Use = []byte(`[{"check":{}}]`)
+			case "public":
+				r.Public, deny = true, true
+			case ">t", ">":
+				r.Service = word[1:]
 			case "admin":
 				r.Use = []byte(`[{"key-auth":{"tags":["admin"]}}]`)
 			}
 		}
 		routes = append(routes, r)
 	}
-	return testRoutes(t, routes...)
+	all := map[string]*Route{}
+	for _, r := range routes {
+		var err error
+		if all[r.Name], err = NewRoute(r, r.Steps(), deny); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return all
 }
 
 // routeOrStatus matches a request such as "/path" or "HEAD/path".
@@ -88,6 +103,21 @@ func TestAmbiguousPaths(t *testing.T) {
 		"list beside its items": {
 			routes: []string{"list * /a", "item * /a/* key", "closed * /b key", "below * /b/*"},
 			want:   map[string]string{"list/list": "/a", "below/400": "/b/", "below/below": "/b/c"},
+		},
+		"twins": {
+			routes: []string{"a * /a/{id} check", "a2 * /A/{n}/", "b * /b key", "b2 * /b/", "c * /c/* check", "c2 * /C/*"},
+			want:   map[string]string{"a/a": "/a/1", "a2/a2": "/A/1/", "b2/400": "/b/", "c2/400": "/C/x"},
+		},
+		"public part of a service": {
+			routes: []string{
+				"user * /users/{id} public", "posts * /users/{id}/posts public", "keys * /users/{id}/keys public >t",
+				"bio * /users/{id}/bio/* public strip", "local * /local/{id} public >",
+			},
+			want: map[string]string{
+				"user/user":   "/users/1 /users/1%2Fposts",
+				"400/400":     "/users/1%2Fsecret /users/1%2Fkeys /users/1%2Fbio%2Fx",
+				"local/local": "/local/a%2Fb",
+			},
 		},
 		"options of guards": {
 			routes: []string{"site * /* key", "same * /same/* key", "admin * /admin/* admin"},

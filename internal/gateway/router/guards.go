@@ -36,7 +36,7 @@ func (g Guard) String() string {
 // setGuards classifies the steps of a route. Optional authentication rejects no guest, but a path around it would let
 // a client forge its identity headers.
 func (p *Route) setGuards(owners []resource.Key) {
-	var guards, headers, others []Guard
+	var guards, headers, closed, others []Guard
 	hasParams := slices.ContainsFunc(p.Resource.Paths, func(path string) bool { return strings.Contains(path, "{") })
 	for i, step := range p.Steps {
 		traits := step.Traits()
@@ -77,9 +77,10 @@ func (p *Route) setGuards(owners []resource.Key) {
 		guards = append(guards, Guard{Module: p.Resource.Modules[0]})
 	}
 	if p.NeedsGuard() && !p.Guarded {
-		others = append(others, Guard{Policy: "a guard (denyByDefault)", Options: p.Resource.Name})
+		closed = []Guard{{Policy: "a guard (denyByDefault)", Options: p.Resource.Name}}
 	}
-	p.checks = slices.Concat(guards, headers, others)
+	p.checks = slices.Concat(guards, headers, closed, others)
+	p.access = p.checks[:len(p.checks)-len(others)]
 	p.Protections = slices.Clip(p.checks[:len(guards)+len(headers)])
 	p.Guards = slices.Clip(p.checks[:len(guards)])
 }
