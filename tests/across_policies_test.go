@@ -119,7 +119,11 @@ const (
 	if (ctx.request().headers.has("X-B")) return new Response("no", { status: 402 });
 };
 export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Module", ctx.options?.tag ?? "a"); };`
-	acrossAfter = `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Who", ctx.consumer?.name ?? ctx.claims?.sub ?? "nobody"); };`
+	// A cache stores nothing behind a hook that has read the identity.
+	acrossAfter = `export const responseModifier = (ctx) => {
+	const who = ctx.request().path.includes("/cache") ? null : ctx.consumer?.name ?? ctx.claims?.sub;
+	ctx.upstream().headers.set("X-Who", who ?? "nobody");
+};`
 )
 
 // across is a Caddy with a route and two sites for each policy.

@@ -163,7 +163,7 @@ func TestDotsInTargets(t *testing.T) {
 		"/moved/a/../b":          "/v2/moved/b",
 		"/plain/a/%2e%2E/b?":     "/plain/b?",
 		"/plain/../name/x":       "400 Bad Request",
-		"/name/..%2Fadmin":       "/v2/..%2Fadmin",
+		"/name/..%2Fadmin":       "400 Bad Request",
 		"/name/a%2Fb":            "/v2/a%2Fb",
 		"/up?name=../admin":      "500 Internal Server Error",
 	} {
