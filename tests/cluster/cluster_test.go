@@ -201,16 +201,14 @@ func (c *cluster) followers(leader *node) []*node {
 	return slices.DeleteFunc(c.running(), func(n *node) bool { return n == leader })
 }
 
-// converged waits until all running nodes have the same hash at the same index, and serve that index.
+// converged waits until all running nodes have the same hash at the same index.
 func (c *cluster) converged() changes {
 	c.t.Helper()
-	last := c.agree(harness.Patience, c.running())
-	c.served(last.index)
-	return last
+	return c.agree(harness.Patience, c.running())
 }
 
 // served waits until all running nodes route requests by the change with that index. A node compiles a change after it
-// has applied it.
+// has applied it. An entry that changes nothing, such as a failed write, does not advance the table.
 func (c *cluster) served(index string) {
 	c.t.Helper()
 	want, err := strconv.ParseUint(index, 10, 64)

@@ -39,14 +39,18 @@ func startLimited(t testing.TB, window time.Duration) *cluster {
 	t.Helper()
 	c := startCluster(t, 3)
 	c.put("service/default/none", map[string]any{"urls": []string{"http://127.0.0.1:1"}})
+	var index string
 	c.must(await(harness.Patience, func() error { // policies need a level that is agreed on soon
-		_, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(`{
+		a, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(`{
 			"paths": ["/limited"], "methods": ["GET"], "service": "none",
 			"use": [{"rate-limit": {"limit": %d, "window": %q}}, {"caddy": "respond ok"}]
 		}`, limit, window))
+		if err == nil {
+			index = a.header.Get("X-DGate-Index")
+		}
 		return err
 	}))
-	c.converged()
+	c.served(index)
 	return c
 }
 
