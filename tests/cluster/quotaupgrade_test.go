@@ -20,13 +20,17 @@ const (
 // putQuota stores a route with a quota, behind so many other limits.
 func (c *cluster) putQuota(before int) {
 	c.t.Helper()
+	var index string
 	c.must(await(harness.Patience, func() error {
-		_, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(
+		a, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(
 			`{"paths": ["/limited"], "methods": ["GET"], "use": [{"key-auth": {}}, %s{"rate-limit": {"limit": %d, "window": "30d"}}, {"caddy": "respond ok"}]}`,
 			strings.Repeat(`{"rate-limit": {"limit": 1000000, "window": "1s"}}, `, before), quotaLimit))
+		if err == nil {
+			index = a.header.Get("X-DGate-Index")
+		}
 		return err
 	}))
-	c.converged()
+	c.served(index)
 }
 
 // useQuota sends a request, and returns the count that its response reports.

@@ -36,9 +36,9 @@ func startFeatures(c *cluster) *features {
 	f := &features{c: c, keys: map[string]bool{}, runs: map[string]bool{}, live: "good-0"}
 	f.quota = newQuotaClient(c)
 	c.put("route/default/keyed", map[string]any{"paths": []string{"/keyed"}, "use": []any{map[string]any{"key-auth": struct{}{}}, map[string]any{"caddy": "respond ok"}}})
-	_, err := c.nodes[0].want(http.MethodPost, "/api/v1/apply", answering(1, http.StatusOK, f.live))
+	a, err := c.nodes[0].want(http.MethodPost, "/api/v1/apply", answering(1, http.StatusOK, f.live))
 	c.must(err)
-	c.converged()
+	c.served(a.header.Get("X-DGate-Index"))
 	f.startSchedule()
 	f.running, f.stop = context.WithCancel(c.t.Context())
 	f.repeat(100*time.Millisecond, func(int) { f.quota.use(f.anyNode()) })

@@ -198,7 +198,7 @@ func TestAuthTraits(t *testing.T) {
 		want := Spec().Traits
 		want.Guard, want.Level, want.IdentityHeaders = guard, state.LevelAccess, []string{"X-Plan", "X-User"}
 		want.CredentialHeaders, want.CredentialParams = []string{"X-Key", "Authorization"}, []string{"key"}
-		if diff := cmp.Diff(want, traits); diff != "" {
+		if diff := cmp.Diff(want, traits, cmp.AllowUnexported(traits.Access)); diff != "" {
 			t.Errorf("optional %t (-want +got):\n%s", optional, diff)
 		}
 		warnings := handler.(policy.Linter).Lint(policy.LintContext{})
