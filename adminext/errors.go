@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 // statuses are the HTTP statuses of the codes. Conflicts and resources in use are 400, as in the
@@ -54,6 +55,9 @@ type errorBody struct {
 // errorReply is the only place where an error becomes an HTTP status. internal tells that the
 // client was not told what happened, so that somebody else must be.
 func errorReply(err error) (rep *reply, internal bool) {
+	if errors.Is(err, state.ErrClosed) && resource.CodeOf(err) == resource.Internal {
+		err = resource.Errorf(resource.OutcomeUnknown, "the node is shutting down; ask another node whether a change has been applied")
+	}
 	code := resource.CodeOf(err)
 	body := errorBody{Error: err.Error(), Status: statuses[code], Code: code, Fields: resource.FieldErrors(err)}
 	if body.Status == 0 {

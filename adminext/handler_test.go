@@ -188,6 +188,21 @@ func (b broken) Check(context.Context, *state.DB, []change.Change) ([]string, er
 }
 func (broken) Live(context.Context, uint64) error { return nil }
 
+// closing is a [change.Code] whose store has been closed during the request.
+type closing struct{ broken }
+
+func (closing) Check(context.Context, *state.DB, []change.Change) ([]string, error) {
+	return nil, state.ErrClosed
+}
+
+func TestRequestDuringShutdown(t *testing.T) {
+	s := newServer(t, func(a *admintest.App) { a.Code = closing{} })
+	got := s.send(t, "PUT", "/dgate/api/v1/namespace/a", `{}`)
+	if code := readError(t, got).Code; code != "outcome_unknown" || s.Logs.FilterMessage("admin request failed").Len() > 0 {
+		t.Errorf("got %d %s, want outcome_unknown and no error in the log", got.status, got.body)
+	}
+}
+
 func TestOurFaults(t *testing.T) {
 	for name, code := range map[string]broken{"an error": {}, "a panic": {panics: true}} {
 		t.Run(name, func(t *testing.T) {

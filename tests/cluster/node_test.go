@@ -105,11 +105,17 @@ type node struct {
 	*harness.Caddy
 	settings
 
-	name  string
-	space string // its network namespace, or ""
+	name   string
+	space  string // its network namespace, or ""
+	wasOld bool   // whether it began with an earlier release
 
 	mu     sync.Mutex
 	paused bool
+}
+
+// failedInOldShutdown reports whether a response can be the 500 that releases up to 8e8eb89d give while they shut down.
+func (n *node) failedInOldShutdown(code string) bool {
+	return n.wasOld && code == "internal" && strings.Contains(n.Log(), `"error":"the state is closed"`)
 }
 
 // text is the Caddyfile.

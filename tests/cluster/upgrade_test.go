@@ -71,7 +71,7 @@ func TestMixedVersions(t *testing.T) {
 	count := rounds(t, 1, 3)
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
-		n.Program = old
+		n.Program, n.wasOld = old, true
 	}
 	c.start()
 	c.collect(collection)

@@ -179,7 +179,9 @@ func (s *session) put(n *node, id, value string, condition ...string) (out outco
 		s.ambiguous++
 		return unknown, ""
 	}
-	s.strange = append(s.strange, fmt.Sprintf("PUT %s on %s: %s", id, n.name, a))
+	if !n.failedInOldShutdown(a.code()) {
+		s.strange = append(s.strange, fmt.Sprintf("PUT %s on %s: %s", id, n.name, a))
+	}
 	s.ambiguous++
 	return unknown, ""
 }
@@ -201,7 +203,7 @@ func (s *session) get(n *node, id string) (v version, err error) {
 		value, err := valueOf(a.body)
 		return version{value, a.header.Get("ETag")}, err
 	}
-	if code := a.code(); code != "no_leader" && code != "overloaded" && code != "index_timeout" && code != "outcome_unknown" {
+	if code := a.code(); code != "no_leader" && code != "overloaded" && code != "index_timeout" && code != "outcome_unknown" && !n.failedInOldShutdown(code) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.strange = append(s.strange, fmt.Sprintf("GET %s on %s: %s", id, n.name, a))
