@@ -105,7 +105,8 @@ func startTargets(t *testing.T) *gateway {
 	return g
 }
 
-// randomTarget is a path below a segment, and perhaps a query: anything that RFC 3986 lets be, but dot segments.
+// randomTarget is a path below a segment, and perhaps a query: anything that RFC 3986 lets be, but dot segments,
+// plain or hidden.
 func randomTarget(r *rand.Rand, first string) string {
 	const pchar = "az09AZ-._~!$&'()*+,;=:@"
 	text := func(n int, more string) string {
@@ -121,7 +122,7 @@ func randomTarget(r *rand.Rand, first string) string {
 	}
 	for {
 		target := "/" + first + "/" + text(12, "/////")
-		if urlpath.HasDots(target) {
+		if urlpath.HasDots(target) || urlpath.HasHiddenDots(target) {
 			continue
 		}
 		if r.IntN(2) == 0 {
@@ -136,7 +137,8 @@ func TestTargetsArriveAsSent(t *testing.T) {
 	t.Parallel()
 	g := startTargets(t)
 	r := seedtest.Rand(1, 2)
-	for first, prefix := range map[string]string{"plain": "", "module": "", "stripped": "", "site": "", "moved": "/v2"} {
+	for _, first := range []string{"plain", "module", "stripped", "site", "moved"} {
+		prefix := map[string]string{"moved": "/v2"}[first]
 		c := dial(t, g.Site)
 		for range 300 {
 			target := randomTarget(r, first)
