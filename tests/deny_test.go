@@ -53,6 +53,7 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		200 POST /when key
 		200 GET /query?action=show&action=show key
 		403 GET /query?action=show&action=drop key
+		403 GET /query?action=drop;action=drop key
 		200 GET /feed?action=show&action=show
 		400 GET /feed?action=show&action=drop
 		200 GET /part//other key

@@ -39,6 +39,9 @@ func (st *step) admits(chain *request.Chain, r *http.Request) bool {
 	if !st.class.Admits || st.when == nil {
 		return st.class.Admits
 	}
+	if _, err := st.when.Match(r); err != nil { // it runs as a precaution, which opens nothing
+		return false
+	}
 	params := func(u *url.URL) func(string) string {
 		return func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) }
 	}

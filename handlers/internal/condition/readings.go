@@ -90,7 +90,7 @@ func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) str
 		method = http.MethodGet
 	}
 	for nth := 1; nth <= repeats; nth++ {
-		if holds, err := c.MatchAs(r, Reading{Method: method, URL: r.URL, Nth: nth, Param: param}); !holds && err == nil {
+		if holds, err := c.MatchAs(r, Reading{Method: method, URL: r.URL, Nth: nth, Param: param}); !holds || err != nil {
 			return false
 		}
 	}
