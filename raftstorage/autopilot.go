@@ -17,15 +17,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// autopilot is what only the leader does with the members: it lets them in, gives them a vote or takes it, writes
-// down where they are, and removes those that are gone for good.
+// autopilot manages membership on the leader: it admits, promotes and demotes servers, records their addresses, and
+// removes dead ones.
 type autopilot struct {
 	*membership
 	changing sync.Mutex    // held while the configuration is changed
 	wake     chan struct{} // wakes its loop
 }
 
-// lead looks after the servers of the cluster; it runs while this server leads, until ctx ends.
+// lead reconciles the cluster's members until ctx is done. It runs only on the leader.
 func (a *autopilot) lead(ctx context.Context) {
 	a.contacts.forgetFollowers()
 	defer a.contacts.forgetFollowers()
@@ -51,7 +51,7 @@ func (a *autopilot) lead(ctx context.Context) {
 	}
 }
 
-// leadAlone is what the leader of a node without a cluster has to do.
+// leadAlone runs the leader tasks of a standalone node.
 func (a *autopilot) leadAlone(ctx context.Context) {
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 		records, _, err := a.records()
@@ -65,17 +65,17 @@ func (a *autopilot) leadAlone(ctx context.Context) {
 	}
 }
 
-// leadOnce does what is to be done at the moment.
+// leadOnce runs one reconciliation pass.
 func (a *autopilot) leadOnce(ctx context.Context) error {
 	if err := a.finishRecovery(ctx); err != nil {
 		return err
 	}
-	replaced, unnoted := a.upsert(ctx, a.nodeInfo()) // what cannot be noted keeps it from nothing else
+	replaced, unnoted := a.upsert(ctx, a.nodeInfo()) // a failure here must not block the other steps
 	if replaced != "" {
 		a.supersede(replaced)
 		return nil
 	}
-	records, _, err := a.records() // first: a server is let in before it is remembered
+	records, _, err := a.records() // before the configuration: a server is added there before it is recorded
 	if err != nil {
 		return err
 	}
@@ -96,11 +96,12 @@ func (a *autopilot) leadOnce(ctx context.Context) error {
 	return errors.Join(unnoted, a.promote(ctx, a.look(ctx, servers, records)))
 }
 
-// callCounts is how long a call of a server shows that it reaches this leader. Members of level 1 call every 30 s.
+// callCounts is how long a pulse counts as proof that its sender can reach this leader. Level 1 members send one every
+// 30 s.
 const callCounts = 2 * time.Minute
 
-// look puts together how the servers are. Their pulses say it; who sends none, does not follow this leader, or
-// could get a vote now, is asked.
+// look collects the health of each server from its pulses. It queries a server directly if that sends no pulses, does
+// not follow this leader, or is eligible for promotion.
 func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map[string]memberRecord) []candidate {
 	var asked []raft.Server
 	places := len(votersOf(servers)) < a.voterTarget()
@@ -111,7 +112,7 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 			asked = append(asked, server)
 		}
 	}
-	last, applied := a.raftNow().LastIndex(), a.db.Applied() // before: what comes while they answer is no lag
+	last, applied := a.raftNow().LastIndex(), a.db.Applied() // read first: entries added during the queries are not lag
 	infos, errs := a.askMembers(ctx, asked)
 	problems := map[string]error{}
 	for i, server := range asked {
@@ -132,7 +133,7 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 		if !known.follows.IsZero() {
 			c.contact = max(now.Sub(known.follows), 1)
 		}
-		if _, fresh := problems[id]; fresh { // what a pulse said a moment ago is no lag
+		if _, fresh := problems[id]; fresh { // an older pulse would overstate the lag
 			c.lag = last - min(last, known.said.Last)
 			c.behind = applied - min(applied, known.said.Applied)
 		}
@@ -141,7 +142,7 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 	return candidates
 }
 
-// voterTarget is how many voters this leader makes.
+// voterTarget returns the desired number of voters.
 func (a *autopilot) voterTarget() int {
 	if c := a.clusterConfig(); c != nil {
 		return voterTarget(c.Expect)
@@ -149,7 +150,7 @@ func (a *autopilot) voterTarget() int {
 	return usualVoters
 }
 
-// promote makes one server a voter, or makes one none, if there is something to be done.
+// promote promotes or demotes at most one server.
 func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	if id := demotion(candidates); id != "" {
 		return a.demote(id)
@@ -175,7 +176,7 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	asked, _ := findServer(servers, next)
 	r := a.raftNow()
 	if !ok || r == nil || server != asked || server.Suffrage == raft.Voter {
-		return nil // it has moved since the voters reached it
+		return nil // its address changed after the voters checked it
 	}
 	if err := r.AddVoter(server.ID, server.Address, 0, a.timing.change).Error(); err != nil {
 		return changeError("promote server "+next, err)
@@ -185,7 +186,7 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	return nil
 }
 
-// demote takes the vote of a server whose configuration says that it is an edge.
+// demote demotes a voter that is configured as an edge.
 func (a *autopilot) demote(id string) error {
 	if id == string(a.id()) {
 		return a.handOver("")
@@ -209,7 +210,7 @@ type reachRequest struct {
 	Address string `json:"address"`
 }
 
-// serveReach calls a server for the leader.
+// serveReach checks, on behalf of the leader, that this node can reach a server.
 func (ms *membership) serveReach(ctx context.Context, _ peer.Identity, in reachRequest) (any, error) {
 	g, err := ms.ask(ctx, in.Address)
 	switch {
@@ -221,8 +222,7 @@ func (ms *membership) serveReach(ctx context.Context, _ peer.Identity, in reachR
 	return struct{}{}, nil
 }
 
-// reached has every voter call a server at the address that the configuration has. It says which
-// one cannot, or "".
+// reached has every voter call a server at its configured address. It describes the first failure, or returns "".
 func (a *autopilot) reached(ctx context.Context, servers []raft.Server, id string, candidates []candidate) string {
 	target, ok := findServer(servers, id)
 	if !ok {
@@ -257,8 +257,8 @@ func (a *autopilot) reached(ctx context.Context, servers []raft.Server, id strin
 	return cmp.Or(problems...)
 }
 
-// raiseLevel makes the highest level that all members understand the one that is used. It never
-// goes back: what was written stays.
+// raiseLevel raises the feature level to the highest that all members support. It is never lowered, because entries
+// written at that level remain.
 func (a *autopilot) raiseLevel(ctx context.Context, servers []raft.Server, records map[string]memberRecord) error {
 	common := a.commonLevel(servers, records)
 	if common <= a.usedLevel() {

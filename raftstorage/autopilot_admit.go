@@ -12,12 +12,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// serveJoin lets a server in that says of itself that it is in this cluster, as one that does not vote: if something is wrong with it, nobody
-// else notices.
+// serveJoin adds the caller to this cluster as a non-voter, so that a faulty server cannot affect quorum.
 func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeInfo) (any, error) {
 	cluster := a.db.ClusterID()
 	switch {
-	case !a.leads() || cluster != a.boundTo(): // it gets another id first
+	case !a.leads() || cluster != a.boundTo(): // a recovery must assign the new cluster ID first
 		return nil, notLeader()
 	case from.ServerID != in.ID:
 		return nil, resource.Errorf(resource.Unauthorized, "server %s sent a request on behalf of server %s", from.ServerID, in.ID)
@@ -47,15 +46,15 @@ func checkAdvertised(address string) error {
 	return nil
 }
 
-// admit adds a server to the configuration, if it is not in it. A server that had the same address is
-// removed in the same step, if the new one is who answers there: it has lost its data and come back as
-// another. One that does not answer is perhaps only being restarted.
+// admit adds a server to the configuration unless it is already there. A member with the same address is removed if the
+// new server responds at that address: the member lost its data and came back with a new ID. If there is no response
+// the join is rejected, because the member may only be restarting.
 func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	servers := a.servers()
 	if _, ok := findServer(servers, joiner.ID); ok {
-		return nil // upsert brings its address up to date
+		return nil // upsert updates its address
 	}
 	for _, other := range servers {
 		if a.whereIs(other) != joiner.Address && string(other.Address) != joiner.Address {
@@ -70,7 +69,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 				"one first if it is gone (dgate-cli cluster remove %s), or set advertise", joiner.ID, joiner.Address, other.ID, other.ID)
 		case g.ID != joiner.ID:
 			return resource.Errorf(resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise", joiner.ID, joiner.Address, g.ID)
-		case a.whereIs(other) != joiner.Address: // it has moved, which the configuration does not say yet
+		case a.whereIs(other) != joiner.Address: // it has moved, and the configuration is stale
 			if err := a.moveServer(string(other.ID), a.whereIs(other)); err != nil {
 				return err
 			}
@@ -92,7 +91,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	return nil
 }
 
-// expel takes a server out of the configuration and forgets it. The caller holds changing.
+// expel removes a server from the configuration and deletes its record. The caller holds changing.
 func (a *autopilot) expel(ctx context.Context, id string) error {
 	r := a.raftNow()
 	if r == nil {
@@ -104,7 +103,7 @@ func (a *autopilot) expel(ctx context.Context, id string) error {
 	return a.forget(ctx, id)
 }
 
-// forget deletes what the cluster remembers of a server.
+// forget deletes a server's member record.
 func (a *autopilot) forget(ctx context.Context, id string) error {
 	a.contacts.forget(id)
 	records, versions, err := a.records()
@@ -115,12 +114,12 @@ func (a *autopilot) forget(ctx context.Context, id string) error {
 	defer cancel()
 	_, err = a.propose(ctx, state.Command{Ops: []state.Op{state.Delete(memberKey(id), state.Condition{Mode: state.AtVersion, Version: versions[id]})}})
 	if resource.CodeOf(err) == resource.PreconditionFailed {
-		return nil // whoever removes a server and the loop of the leader both do this, and the loop comes back
+		return nil // lost a race between a removal and the leader loop; the loop retries
 	}
 	return err
 }
 
-// changeError is the error of a change of the configuration. Who asked can ask again.
+// changeError wraps the error of a configuration change. The caller can retry.
 func changeError(what string, err error) error {
 	code := resource.OutcomeUnknown
 	if neverApplied(err) {

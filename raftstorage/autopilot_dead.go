@@ -8,19 +8,18 @@ import (
 	"go.uber.org/zap"
 )
 
-// serverHealth is a server as the decision to remove it sees it.
+// serverHealth is the input to dead server removal.
 type serverHealth struct {
 	id      string
 	voter   bool
 	edge    bool
 	healthy bool
-	silent  time.Duration // for how long it has not answered this leader
+	silent  time.Duration // how long this leader has had no response from it
 }
 
-// dead picks a server that is gone for good, or "". A voter is removed only if there is a spare for
-// its place, if at least three servers that answer can vote then, and if most of the voters that
-// remain answer until then: an operator can decide more than a program. What does not vote is
-// removed after a longer time, because nothing depends on it.
+// dead returns the ID of a server to remove, or "". Automatic removal is stricter than an operator's: a voter is
+// removed only if a spare can replace it, at least three healthy servers can vote afterward, and the remaining voters
+// have a healthy quorum meanwhile. Non-voters get a longer timeout, because nothing depends on them.
 func dead(servers []serverHealth, afterVoter, afterOther time.Duration) string {
 	voters, healthy, spares := 0, 0, 0
 	for _, p := range servers {
@@ -48,8 +47,8 @@ func dead(servers []serverHealth, afterVoter, afterOther time.Duration) string {
 	return ""
 }
 
-// removeDead removes one server that is gone for good, if there is one. Times count from when this
-// leader noticed; a new leader begins anew.
+// removeDead removes at most one dead server. The timeouts start when this leader noticed the failure, so a new leader
+// restarts them.
 func (a *autopilot) removeDead(ctx context.Context) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// upsert makes what a server says of itself known to the cluster; only the leader does. It says why
-// the process that said it is not that server any more, or "".
+// upsert updates a server's member record and address. It runs only on the leader. If the sending process is no longer
+// that member, replaced gives the reason.
 func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, err error) {
 	records, _, err := a.records()
 	if err != nil {
@@ -25,13 +25,13 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 		a.contacts.pulse(g)
 		server, _ := findServer(a.servers(), g.ID)
 		if sameRecord(record, recordOf(g, record)) && string(server.Address) == g.Address {
-			return "", nil // nothing is new, which need not wait for other changes
+			return "", nil // unchanged: no need to wait for the lock
 		}
 	}
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	if err := context.Cause(ctx); err != nil {
-		return "", err // the process may be gone, and a later one of the same server known already
+		return "", err // the sender may have exited, and its successor may be recorded already
 	}
 	records, versions, err := a.records()
 	if err != nil {
@@ -48,18 +48,18 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 	}
 	a.contacts.pulse(g)
 	next := recordOf(g, record)
-	moved := a.moveServer(g.ID, g.Address) // if it cannot be, that is no reason not to remember the rest
+	moved := a.moveServer(g.ID, g.Address) // save the record even if this fails
 	if known && sameRecord(record, next) {
 		return "", moved
 	}
 	saved := a.saveRecord(ctx, g.ID, next, state.IfVersion(versions[g.ID]))
 	if saved == nil && next.Level != record.Level {
-		wake(a.wake) // all may understand a newer format now
+		wake(a.wake) // the feature level may rise now
 	}
 	return "", errors.Join(moved, saved)
 }
 
-// recordOf is what the cluster remembers of a server from now on.
+// recordOf returns the updated member record for g.
 func recordOf(g nodeInfo, before memberRecord) memberRecord {
 	next := memberRecord{Name: g.Name, Address: g.Address, Role: Voter, Version: g.Version, Level: g.Level, Nonce: g.Nonce, Before: before.Before}
 	if g.Edge {
@@ -72,7 +72,7 @@ func recordOf(g nodeInfo, before memberRecord) memberRecord {
 	return next
 }
 
-// copied is what a process is told when another one is its server by now.
+// copied returns the message for a process that another one has replaced as server id.
 func copied(id string) string {
 	return "another process with a copy of this data directory is server " + id + " now: delete the data directory of this one"
 }
@@ -82,7 +82,6 @@ func sameRecord(a, b memberRecord) bool {
 		a.Level == b.Level && a.Nonce == b.Nonce
 }
 
-// saveRecord writes what the cluster remembers of a server.
 func (a *autopilot) saveRecord(ctx context.Context, id string, r memberRecord, cond state.Condition) error {
 	data, err := json.Marshal(r)
 	if err != nil {
@@ -94,9 +93,9 @@ func (a *autopilot) saveRecord(ctx context.Context, id string, r memberRecord, c
 	return err
 }
 
-// moveServer writes a new address of a server into the configuration, if it has one. If that is still
-// the address of another one, which has said where it is now, both are moved: servers can have
-// exchanged their addresses, and no two may have the same at any time. The caller holds changing.
+// moveServer updates a server's address in the configuration. If another member is still listed at that address and has
+// reported a new one, both are moved: servers can swap addresses, and the configuration must never hold duplicates. The
+// caller holds changing.
 func (a *autopilot) moveServer(id, address string) error {
 	servers := a.servers()
 	server, ok := findServer(servers, id)
@@ -121,11 +120,11 @@ func (a *autopilot) moveServer(id, address string) error {
 	if err := a.writeAddress(server, address); err != nil {
 		return err
 	}
-	return a.moveServer(string(other.ID), now) // and so on: who is where it says is not moved again
+	return a.moveServer(string(other.ID), now) // ends at a server whose address is up to date
 }
 
-// placeholder makes an address of the id of a server that is at none. Nobody is asked there: a server
-// is found where it has said that it is.
+// placeholder is appended to a server ID to form a temporary unique address. It is never dialed, because servers are
+// dialed at the address that they last reported.
 const placeholder = ".invalid:1"
 
 // writeAddress changes the address of a server in the configuration.

@@ -12,12 +12,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// serveRemove removes a server, at the leader.
+// serveRemove removes a server. It runs on the leader.
 func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal) (any, error) {
 	if !a.leads() {
 		return nil, notLeader()
 	}
-	a.changing.Lock() // until it is done: two that may go may not both go
+	a.changing.Lock() // held throughout: two removals can each be safe but not both
 	defer a.changing.Unlock()
 	servers := a.servers()
 	server, err := a.findMember(servers, in.ID)
@@ -39,12 +39,12 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	a.log().Info("a server was removed from the cluster", zap.String("server", string(server.ID)))
 	told, cancel := context.WithTimeout(ctx, a.timing.ask)
 	defer cancel()
-	_ = a.call(told, a.whereIs(server), "removed", nil, nil) // it finds out by itself, later
+	_ = a.call(told, a.whereIs(server), "removed", nil, nil) // best effort: its next pulse tells it too
 	wake(a.wake)                                             // a spare may become a voter
 	return struct{}{}, nil
 }
 
-// mayRemove says why a server must stay.
+// mayRemove returns an error if removing server would lose quorum.
 func (a *autopilot) mayRemove(ctx context.Context, servers []raft.Server, server raft.Server, force bool) error {
 	if server.Suffrage != raft.Voter {
 		return nil
@@ -75,7 +75,7 @@ func (a *autopilot) mayRemove(ctx context.Context, servers []raft.Server, server
 	return nil
 }
 
-// serveTransfer gives the leadership away.
+// serveTransfer transfers leadership.
 func (a *autopilot) serveTransfer(_ context.Context, _ peer.Identity, in removal) (any, error) {
 	if !a.leads() {
 		return nil, notLeader()
@@ -83,8 +83,8 @@ func (a *autopilot) serveTransfer(_ context.Context, _ peer.Identity, in removal
 	return struct{}{}, a.handOver(in.ID)
 }
 
-// handOver gives the leadership to a server, or with "" to the one that is most up to date. It
-// returns when that leads, or after some election timeouts.
+// handOver transfers leadership to a server, or to the most up-to-date one if to is "". It returns when the transfer
+// completes or times out.
 func (a *autopilot) handOver(to string) error {
 	r := a.raftNow()
 	if r == nil {
@@ -99,7 +99,7 @@ func (a *autopilot) handOver(to string) error {
 		case err != nil:
 			return err
 		case server.ID == a.id():
-			return nil // it leads
+			return nil // already the leader
 		case server.Suffrage != raft.Voter:
 			return resource.Errorf(resource.Conflict, "server %s is not a voter and cannot become leader", server.ID)
 		}

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// The rules of promotion. A voter that cannot be reached takes part in every majority without
-// helping any: a cluster of one that made such a server a voter could never write again, not even
-// to remove it. So servers enter as non-voters and are promoted when nothing speaks against it.
+// Promotion rules. An unreachable voter raises the quorum without contributing to it: a one-node cluster that promoted
+// one could never write again, not even to remove it. So servers join as non-voters and are promoted once they are
+// healthy.
 const (
-	steadyContact = 2 * time.Second // of the leader with a server before it is promoted
-	maxLag        = 250             // entries that it may be behind then
+	steadyContact = 2 * time.Second // required uninterrupted contact with the leader
+	maxLag        = 250             // limit on lag, in log entries
 	usualVoters   = 3
 	maxVoters     = 5
 )
@@ -22,18 +22,18 @@ const (
 type candidate struct {
 	id      string
 	voter   bool          // in the configuration
-	edge    bool          // wants to be none
-	contact time.Duration // since when it follows this leader without a gap; 0: it does not
+	edge    bool          // configured never to vote
+	contact time.Duration // how long it has followed this leader without a gap; 0 if it does not
 	lag     uint64        // entries that it is behind the leader's log
 	dialled bool          // it has reached the leader at the address that the leader advertises
-	level   int           // the highest level that it understands
-	apart   string        // why it is there and cannot be called, or ""
-	storage string        // what it cannot read or write, or ""
-	behind  uint64        // entries that it has applied less than the leader
-	reach   string        // which voter cannot reach it, and why; "" if all do; unknown: not asked
+	level   int           // the highest feature level that it supports
+	apart   string        // why it is running but unreachable, or ""
+	storage string        // its storage error, or ""
+	behind  uint64        // how far its applied index trails the leader's
+	reach   string        // which voter cannot reach it, and why; "" if all can; or notAsked
 }
 
-// notAsked is the reach of a candidate that nobody tried to reach.
+// notAsked is the reach of a candidate that the voters have not checked.
 const notAsked = "the voters have not tried to reach it yet"
 
 // problem says why a non-voter is not promoted, or "".
@@ -41,7 +41,7 @@ func (c candidate) problem(level int, steady time.Duration) string {
 	return cmp.Or(c.problemBut(level, steady), c.reach)
 }
 
-// problemBut is problem for one that the voters were not asked about.
+// problemBut is like problem but skips the reachability check.
 func (c candidate) problemBut(level int, steady time.Duration) string {
 	switch {
 	case c.apart != "":
@@ -64,11 +64,11 @@ func (c candidate) problemBut(level int, steady time.Duration) string {
 	return ""
 }
 
-// spareProblem is what status says of a server that waits for one of so many voters to go.
+// spareProblem is the status of a non-voter that is not promoted because there are enough voters.
 func spareProblem(voters int) string { return fmt.Sprintf("spare: %d voters are enough", voters) }
 
-// promotion picks who becomes a voter next: the id of a server, or "". It also says of each other
-// non-voter why it is none, also of a spare. There is one change at a time.
+// promotion returns the ID of the next server to promote, or "", and the reason that each other non-voter, including
+// spares, is not promoted. Servers are promoted one at a time.
 func promotion(servers []candidate, target, level int, steady time.Duration) (next string, problems map[string]string) {
 	problems = map[string]string{}
 	voters := countVoters(servers)
@@ -92,8 +92,7 @@ func promotion(servers []candidate, target, level int, steady time.Duration) (ne
 	return next, problems
 }
 
-// demotion picks a voter that is to be none: one whose configuration says edge, as long as that
-// leaves a voter. It returns "" if there is none.
+// demotion returns the ID of a voter that is configured as an edge, or "". It never picks the last voter.
 func demotion(servers []candidate) string {
 	voters := countVoters(servers)
 	for _, c := range servers {
@@ -113,8 +112,6 @@ func countVoters(servers []candidate) (voters int) {
 	return voters
 }
 
-// quorum is how many of so many voters agree on something.
 func quorum(voters int) int { return voters/2 + 1 }
 
-// voterTarget is how many voters the leader makes.
 func voterTarget(expect int) int { return min(max(usualVoters, expect), maxVoters) }

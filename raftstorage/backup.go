@@ -11,13 +11,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Backup writes what users own, as of one moment, on any node and without asking others: a node
-// that has no leader, or does not take changes any more, writes what it has. The result of a file
-// that was cut off is noticed when it is read. Secrets are in it as they are stored, encrypted with
-// keys that are encrypted with the encryption keys of the configuration.
+// Backup writes a consistent copy of all user data to w. It reads only local state, so it also works on a node that has
+// no leader or is read-only. A truncated backup is detected when it is read. Secrets stay encrypted as stored: with
+// data keys that are wrapped by the configured encryption keys.
 //
-// It is written to a file in the data directory first, so that a slow w keeps nobody waiting; only
-// if there is no space for that, directly.
+// The backup is spooled to the data directory, so that a slow w blocks nothing else. If the disk is full, it is written
+// to w directly.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, error) {
 	s, err := n.current()
 	if err != nil {
@@ -34,7 +33,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, e
 	return header, nil
 }
 
-// backup writes one to a temporary file, and then to w.
+// backup writes a backup to a temporary file, and then to w.
 func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header state.SnapshotHeader, err error) {
 	f, err := newSpool(s.cfg.Dir)
 	if err != nil {
@@ -51,11 +50,10 @@ func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header 
 	return header, err
 }
 
-// spool is a temporary file in the data directory, which nobody else sees.
+// spool is a private temporary file in the data directory.
 type spool struct{ *os.File }
 
-// spoolPattern is the pattern of their names; a process that was killed can leave one on systems
-// that do not remove the names of open files.
+// spoolPattern matches spool files. A killed process can leave one behind on systems that cannot unlink open files.
 const spoolPattern = "spool-*.tmp"
 
 func newSpool(dir string) (*spool, error) {
@@ -63,7 +61,7 @@ func newSpool(dir string) (*spool, error) {
 	if err != nil {
 		return nil, err
 	}
-	_ = os.Remove(f.Name()) // where that does not work it is done at the end
+	_ = os.Remove(f.Name()) // if this fails, discard removes it
 	return &spool{f}, nil
 }
 
@@ -75,11 +73,11 @@ func (f *spool) discard() error {
 	return err
 }
 
-// withContext ends a long write with its context.
+// withContext returns a writer that fails once ctx is done.
 func withContext(ctx context.Context, w io.Writer) io.Writer { return &contextWriter{ctx, w} }
 
 type contextWriter struct {
-	ctx context.Context //nolint:containedctx // that of one call
+	ctx context.Context //nolint:containedctx // scoped to one call
 	w   io.Writer
 }
 

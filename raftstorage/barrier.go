@@ -12,9 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// Barrier returns when this node has applied everything that was agreed on before the call. The
-// error has the code no_leader if this node cannot tell what that is, within 10 s or before ctx
-// is done.
+// Barrier waits until this node has applied every entry that was committed before the call. The error has the code
+// no_leader if that cannot be confirmed within 10 s or before ctx is done.
 func (n *Node) Barrier(ctx context.Context) error {
 	s, err := n.current()
 	if err != nil {
@@ -31,7 +30,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return noBarrier(err)
 }
 
-// catchUp returns when this node has applied what the leader says was agreed on.
+// catchUp gets the read index from the leader and waits until this node has applied it.
 func (s *store) catchUp(ctx context.Context) error {
 	var answer agreed
 	if err := s.rpc.callLeader(ctx, "barrier", nil, &answer); err != nil {
@@ -40,14 +39,14 @@ func (s *store) catchUp(ctx context.Context) error {
 	return s.db.Wait(ctx, answer.Index)
 }
 
-// agreed is an index that a leader speaks of.
+// agreed is a leader's response that carries a committed index.
 type agreed struct {
 	Index uint64 `json:"index"`
-	// Counted is what a command has made of the documents that it counts up, by its operations.
+	// Counted holds the documents that the command incremented, by operation index.
 	Counted map[int][]byte `json:"counted,omitempty"`
 }
 
-// serveBarrier answers up to which entry everything is agreed on.
+// serveBarrier returns the leader's read index.
 func (s *store) serveBarrier(ctx context.Context, _ peer.Identity, _ *http.Request) (any, error) {
 	m := s.raftNode.Load()
 	if m == nil || m.transferring.Load() || m.raft.State() != raft.Leader {
@@ -60,9 +59,9 @@ func (s *store) serveBarrier(ctx context.Context, _ peer.Identity, _ *http.Reque
 	return agreed{Index: index}, err
 }
 
-// readIndex is the last entry that the state must have to contain everything agreed on before the
-// call, which the state of this leader does then. A sole voter writes an entry for it, which shows
-// that its disk works; others ask the voters.
+// readIndex returns an index that covers everything committed before the call, once this leader has applied it. A
+// standalone node appends a barrier entry, which also proves that its disk works; others confirm their leadership with
+// a quorum.
 func (m *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	if !m.networked {
 		if err := m.barrier(ctx); err != nil {
@@ -71,7 +70,7 @@ func (m *raftNode) readIndex(ctx context.Context) (uint64, error) {
 		return m.s.db.Applied(), nil
 	}
 	term := m.raft.CurrentTerm()
-	if err := m.settle(ctx); err != nil { // what earlier leaders left counts from then on
+	if err := m.settle(ctx); err != nil { // commits the entries of earlier terms
 		return 0, err
 	}
 	committed := m.raft.CommitIndex()
@@ -95,12 +94,12 @@ func (m *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	return index, m.s.db.Wait(ctx, index)
 }
 
-// visible is the last entry up to index that the state gets to see: those of raft itself are kept
-// from it, and nobody could wait for them.
+// visible returns the last entry up to index that reaches the FSM. Raft's internal entries do not, so a wait for one
+// would never end.
 func (m *raftNode) visible(index uint64) (uint64, error) {
 	for ; index > m.s.db.Applied(); index-- {
 		var entry raft.Log
-		if err := m.guard.GetLog(index, &entry); err != nil {
+		if err := m.retrying.GetLog(index, &entry); err != nil {
 			if errors.Is(err, raft.ErrLogNotFound) {
 				continue
 			}
@@ -113,15 +112,14 @@ func (m *raftNode) visible(index uint64) (uint64, error) {
 	return index, nil
 }
 
-// barrier returns when everything in the log is applied, or ctx is done, which has a deadline.
+// barrier waits until the whole log is applied or ctx is done.
 func (m *raftNode) barrier(ctx context.Context) error {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(m.s.cfg.timing.propose)
 	}
 	applied := make(chan error, 1)
-	// Raft's timeout ends before the barrier is in the log; how long it takes then, on a disk that
-	// fails, is up to us.
+	// Raft's timeout covers only enqueuing the barrier. We must bound the rest, which can hang on a failing disk.
 	var future raft.Future
 	if !m.asks(func() { future = m.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
 		return raft.ErrNotLeader
@@ -141,7 +139,7 @@ func noBarrier(err error) error {
 	return &resource.Error{Code: resource.NoLeader, Message: "there is no leader to confirm the commit index", Err: err}
 }
 
-// Leads tells whether this node decides what is agreed on.
+// Leads reports whether this node is the leader.
 func (n *Node) Leads() bool {
 	s, err := n.current()
 	if err != nil {
@@ -151,7 +149,7 @@ func (n *Node) Leads() bool {
 	return l.self
 }
 
-// Follows tells whether another node does, as far as this one knows.
+// Follows reports whether this node knows another node to be the leader.
 func (n *Node) Follows() bool {
 	s, err := n.current()
 	if err != nil {

@@ -56,7 +56,7 @@ func (d *data) markPartial() error {
 	return nil
 }
 
-// completeLater removes the mark of markPartial, if there is one, when the state has caught up.
+// completeLater clears the markPartial marker in the background once the state has caught up.
 func (s *store) completeLater() {
 	if !s.partial.Load() {
 		return
@@ -71,7 +71,7 @@ func (s *store) completeLater() {
 	})
 	s.later(func() {
 		defer cancel()
-		for s.named(ctx, s.cfg.timing.catchUp) != nil {
+		for s.waitForCluster(ctx, s.cfg.timing.catchUp) != nil {
 			if !sleep(ctx, s.cfg.timing.retry) {
 				return
 			}

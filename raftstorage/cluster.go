@@ -13,37 +13,36 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// Cluster says how a node is one of several. Without it a node is alone, and listens nowhere.
+// Cluster configures a node as a cluster member. Without it a node is standalone and opens no port.
 type Cluster struct {
-	// Name is part of what the credentials of all members are derived from. Default: dgate.
+	// Name is an input to the derivation of the members' credentials. Default: dgate.
 	Name string
-	// NodeName is what people call this node. Default: the name of the host.
+	// NodeName is the display name of this node. Default: the host name.
 	NodeName string
-	// Listen is the address of the one port. Default: :7373 with a secret or files, else
-	// 127.0.0.1:7373, as nobody could be told from a stranger.
+	// Listen is the address of the cluster port. Default: :7373 with Secret or Files, otherwise 127.0.0.1:7373, because
+	// peers cannot be authenticated.
 	Listen string
 	// Advertise is the host, or host and port, at which others reach this node. Default: the
 	// address that is listened on, or the first address of this machine that is not loopback.
 	Advertise string
-	// Join are members to ask for admission: host:port, dns://name:port or
-	// srv://_dgate._tcp.name. A node without data that has any never begins a cluster alone.
+	// Join lists the members to join through: host:port, dns://name:port or srv://_dgate._tcp.name. A new node with a
+	// join list never bootstraps a cluster alone.
 	Join []string
-	// Expect is how many nodes without data, 1, 3 or 5, begin a cluster together if nobody admits them.
-	// With 3 or 5 the join list must have fewer than twice as many servers while they do: two parts of it
-	// that do not see each other would begin a cluster each.
-	// Default: 0, nobody waits for others.
+	// Expect is the number of new nodes (1, 3 or 5) that bootstrap a cluster together if none exists to join. With 3 or
+	// 5 the join list must have fewer than twice that many servers during bootstrap; otherwise both sides of a
+	// partition could form a cluster. Default: 0, do not wait for other nodes.
 	Expect int
-	// Edge makes this node one that never votes. It needs Join.
+	// Edge makes this node a permanent non-voter. It requires Join.
 	Edge bool
-	// LeaveOnExit removes this node from the cluster when it ends.
+	// LeaveOnExit removes this node from the cluster on shutdown.
 	LeaveOnExit bool
-	// Secret is what members prove that they belong together. Nil: see Files.
+	// Secret is the shared secret that members authenticate with. If it is nil, see Files.
 	Secret *peer.Secret
-	// Previous are secrets that are still trusted, while nodes are given a new one in turn.
+	// Previous lists secrets that are still trusted during a rotation.
 	Previous []*peer.Secret
-	// Files are certificates of one's own, in place of Secret.
+	// Files configures a custom PKI instead of Secret.
 	Files *peer.Files
-	// Version is that of the program, for people.
+	// Version is the program version, for display.
 	Version string
 }
 
@@ -55,10 +54,10 @@ const (
 	defaultLoopback    = "127.0.0.1:" + defaultPort
 )
 
-// private tells whether others can prove that they belong here.
+// private reports whether no credentials are configured, so that no peer can authenticate.
 func (c *Cluster) private() bool { return c.Secret == nil && c.Files == nil }
 
-// withDefaults is a copy with every default filled in, but for Advertise.
+// withDefaults returns a copy with all defaults applied, except for Advertise.
 func (c *Cluster) withDefaults() *Cluster {
 	if c == nil {
 		return nil
@@ -66,7 +65,7 @@ func (c *Cluster) withDefaults() *Cluster {
 	d := *c
 	d.Name = cmp.Or(d.Name, DefaultClusterName)
 	if d.NodeName == "" {
-		d.NodeName, _ = os.Hostname() // without, it has no name
+		d.NodeName, _ = os.Hostname() // on error the name stays empty
 	}
 	if d.Listen == "" && d.private() {
 		d.Listen = defaultLoopback
@@ -76,7 +75,7 @@ func (c *Cluster) withDefaults() *Cluster {
 	return &d
 }
 
-// check says what is wrong with a configuration that has its defaults. It does no I/O.
+// check validates a configuration whose defaults are applied. It does no I/O.
 func (c *Cluster) check() error {
 	if c == nil {
 		return nil
@@ -104,27 +103,26 @@ func (c *Cluster) check() error {
 	return nil
 }
 
-// mayBegin tells whether a node without data begins a cluster of its own.
+// mayBegin reports whether a new node bootstraps a cluster on its own.
 func (c *Cluster) mayBegin() bool {
 	return c == nil || len(c.Join) == 0 && c.Expect <= 1 && !c.Edge
 }
 
-// isLoopback tells hosts that only this machine can reach.
 func isLoopback(host string) bool {
 	ip := net.ParseIP(strings.Trim(host, "[]"))
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// MemberRole is what a member of a cluster does.
+// MemberRole is the role of a cluster member.
 type MemberRole string
 
 // The roles of members.
 const (
-	// Voter is a member whose copy counts: a change is made when most voters have it.
+	// Voter counts toward quorum: an entry is committed once a majority of the voters has it.
 	Voter MemberRole = "voter"
-	// NonVoter has a copy and takes over when a voter is removed.
+	// NonVoter replicates the log and is promoted when a voter is removed.
 	NonVoter MemberRole = "nonvoter"
-	// Edge has a copy and never votes.
+	// Edge replicates the log and is never promoted.
 	Edge MemberRole = "edge"
 )
 
@@ -134,34 +132,33 @@ type Member struct {
 	Name    string
 	Address string
 	Role    MemberRole
-	// Leader tells the one that brings changes into order.
+	// Leader is true for the current leader.
 	Leader bool
-	// Self tells the node that was asked.
+	// Self is true for the node that produced the list.
 	Self bool
-	// Reachable is whether it answered within a second, as a member of this cluster.
+	// Reachable is true if it responded within a second as a member of this cluster.
 	Reachable bool
-	// Cluster is the id of the cluster that it is in, if that is another one by now; otherwise "".
+	// Cluster is the ID of its cluster if that differs from ours, otherwise "".
 	Cluster string
-	// Version is that of its program, and Level the newest format that it understands.
+	// Version is its program version, and Level the highest feature level that it supports.
 	Version string
 	Level   int
-	// Applied is the last entry that its state contains, Lag how many it is behind, and Hash that
-	// of its state.
+	// Applied is its applied index, Lag how far that trails the leader's, and Hash its state hash.
 	Applied uint64
 	Lag     uint64
 	Hash    string
-	// LastContact is how long ago it heard of the leader.
+	// LastContact is how long ago it heard from the leader.
 	LastContact time.Duration
-	// Storage is "ok", or what it cannot read or write.
+	// Storage is "ok" or its storage error.
 	Storage string
-	// Apart says why it does not count although it is there, or is "": it and the node that was asked do
-	// not accept each other, or it calls others and cannot be called. Then it is not lost.
+	// Apart explains why a running member is unreachable, or is "": it and this node reject each other's credentials,
+	// or it can dial out but cannot be dialed. Such a member is not lost.
 	Apart string
 	// Problem says why it is not reachable, not promoted or superseded, or is "".
 	Problem string
 }
 
-// noCluster is the answer of a node that is alone to what takes others.
+// noCluster returns the error for a cluster operation on a standalone node.
 func noCluster() error {
 	return resource.Errorf(resource.Conflict, "this node is standalone: its configuration has no cluster block")
 }

@@ -21,46 +21,46 @@ import (
 type Config struct {
 	// Dir is the data directory. It is created with mode 0700, and belongs to one process.
 	Dir string
-	// Memory keeps nothing: the log is in memory and the state in a private temporary
-	// directory that is removed by Close. Dir is ignored then.
+	// Memory disables persistence: the log is in memory and the state in a private temporary directory that is removed
+	// by Close. Dir is ignored then.
 	Memory bool
-	// Cluster makes the node one of several. Nil: it is alone, and listens nowhere. See [Node.Configure].
+	// Cluster makes the node a cluster member. If it is nil, the node is standalone and opens no port. See
+	// [Node.Configure].
 	Cluster *Cluster
-	// Logger returns where to log. It is called for every message, so that a node that
-	// outlives its configuration follows the new one. Default: nowhere.
+	// Logger returns the logger. It is called for every message, so that a node that outlives a config reload uses the
+	// new one. Default: no logging.
 	Logger func() *zap.Logger
-	// Applied is told how long each batch of entries took to be applied. Raft waits for it. Default: nobody.
+	// Applied, if set, is called with the time that each batch of entries took to apply. It blocks raft.
 	Applied func(took time.Duration)
-	// Told takes in what another member says with [Node.Tell], by its subject. It may be called by several
-	// goroutines.
+	// Told holds the handlers for [Node.Tell] messages, by subject. They may be called concurrently.
 	Told map[string]func(from string, message []byte) error
 	// Asked responds to another member's [Node.Ask], by its subject. Both the question and the result are JSON.
 	Asked map[string]func(ctx context.Context, question []byte) (any, error)
-	// SnapshotEntries is after how many log entries a snapshot is taken. Default: 8,192.
+	// SnapshotEntries is the number of log entries between snapshots. Default: 8,192.
 	SnapshotEntries uint64
-	// SnapshotBytes is after how many bytes of log a snapshot is taken, or the size of the
-	// state if that is more. Default: 64 MiB.
+	// SnapshotBytes is the log growth in bytes that triggers a snapshot; the size of the state is used if it is larger.
+	// Default: 64 MiB.
 	SnapshotBytes int64
 
-	// bootID replaces that of the kernel in tests.
+	// bootID overrides the kernel's boot ID in tests.
 	bootID string
-	// compactSize is from what size on raft.db is compacted.
+	// compactSize is the size above which raft.db is compacted.
 	compactSize int64
-	// faults puts something between the guard and the files of the log.
+	// faults wraps the log and stable stores, to inject faults in tests.
 	faults func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
-	// link says in tests whether this node can reach an address; nil: every one.
+	// link simulates partitions in tests by returning an error for unreachable addresses.
 	link func(address string) error
-	// manual leaves out in tests what joins, sends pulses and promotes members.
+	// manual disables joining, pulses and the leader's background tasks in tests.
 	manual bool
-	// level replaces the newest format that this program understands, in tests.
+	// level overrides the supported feature level in tests.
 	level int
 	// timing replaces the default in tests.
 	timing *timing
-	// locks replaces the spans of sessions in tests.
+	// locks overrides the lock session timing in tests.
 	locks *lock.Timing
 }
 
-// timing has the spans that tests shorten.
+// timing holds the durations that tests shorten.
 type timing struct {
 	open        time.Duration // an Open as a whole
 	catchUp     time.Duration // how long an Open waits for the state to be as new as the log
@@ -68,12 +68,12 @@ type timing struct {
 	propose     time.Duration // a proposal as a whole
 	drain       time.Duration // how long Close waits for running proposals
 	shutdown    time.Duration // how long Close waits for raft
-	snapshotGap time.Duration // between two snapshots for reasons of size
+	snapshotGap time.Duration // minimum between size-triggered snapshots
 	retry       time.Duration // first pause after a failed write; doubles up to 100 times that
-	election    time.Duration // without a leader for that long, followers elect another one
+	election    time.Duration // election timeout
 	joined      time.Duration // how long an Open waits for a cluster to admit this node
 	visible     time.Duration // how long a forwarded proposal waits to be applied here
-	stall       time.Duration // after a write of the log took that long, others should lead
+	stall       time.Duration // a log write this slow makes the leader give up leadership
 	members     memberTiming
 }
 
@@ -87,28 +87,28 @@ func defaultTiming() *timing {
 	}
 }
 
-// The timeouts of raft. A sole voter has nobody to wait for, so its first election is quick; once
-// it leads, the usual ones apply as far as raft can change them while it runs.
+// Raft timeouts. A standalone node has no peers to wait for, so its first election is quick. Once it leads, it switches
+// to the usual timeouts where raft can reload them.
 const (
 	soloTimeout   = 10 * time.Millisecond
 	soloLease     = 5 * time.Millisecond
 	commitTimeout = 20 * time.Millisecond
 )
 
-// Pauses between two tries of the same. They double.
+// Bounds of the exponential retry backoff.
 const (
 	retryPause    = 10 * time.Millisecond
 	maxRetryPause = 250 * time.Millisecond
 )
 
-// catchUpMember is how long an Open of one of several servers waits for the state to be as new as
-// the log: perhaps nobody can say what of it counts.
+// catchUpMember is how long Open waits for the log to be applied in a multi-node cluster, where there may be no leader
+// to confirm the commit index.
 const catchUpMember = 2 * time.Second
 
-// transferTime bounds one try to give leadership away.
+// transferTime bounds one leadership transfer.
 const transferTime = 3 * time.Second
 
-// Bounds of proposals in flight, of which there can be more at once than raft takes.
+// Limits on proposals in flight, which can arrive faster than raft accepts them.
 const (
 	maxInFlight      = 1024
 	maxInFlightBytes = 64 << 20
@@ -129,8 +129,8 @@ const (
 const (
 	serverIDFile  = "server-id"
 	clusterIDFile = "cluster-id"
-	joiningFile   = "joining"     // there while a node without a log waits to be admitted
-	partialFile   = "catching-up" // there until a node that joins has caught up
+	joiningFile   = "joining"     // exists while a node without a log waits to be admitted
+	partialFile   = "catching-up" // exists until a joining node has caught up
 )
 
 func (c Config) withDefaults() Config {
@@ -151,7 +151,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// check says what is wrong with the configuration; it does no I/O.
+// check validates the configuration. It does no I/O.
 func (c Config) check() error {
 	if err := c.Cluster.Check(); err != nil {
 		return err
@@ -168,8 +168,7 @@ func (c Config) dir() disk.Dir {
 	return disk.Dir{Path: c.Dir, Logger: c.Logger, CompactSize: c.compactSize}
 }
 
-// Check says what is wrong with a configuration, without doing any I/O: what [Node.Configure]
-// would refuse before it tries anything. Nil is all right.
+// Check validates c without I/O, as [Node.Configure] does before it changes anything. A nil Cluster is valid.
 func (c *Cluster) Check() error {
 	if c == nil {
 		return nil
@@ -189,7 +188,7 @@ func (c *Cluster) Check() error {
 	return d.checkAdvertise()
 }
 
-// checkAdvertise refuses addresses at which nobody could find this node.
+// checkAdvertise rejects addresses that peers could not connect to.
 func (c *Cluster) checkAdvertise() error {
 	if c.Advertise == "" {
 		return nil

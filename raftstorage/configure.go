@@ -12,10 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// Configure gives the node another configuration of its cluster, or with nil makes it be alone.
-// It may be called before Open and while the store is open, which stays so: secrets, join list
-// and the like change in place, addresses restart the part that talks to others. What cannot be,
-// for instance because a port is taken, is an error, and the node goes on as it was.
+// Configure replaces the node's cluster configuration; nil makes it standalone. It may be called before Open or while
+// the store is open, and does not close it: secrets, the join list and the like change in place, and an address change
+// restarts raft. On an error, such as a port in use, the node keeps its previous configuration.
 func (n *Node) Configure(c *Cluster) error {
 	c = c.withDefaults()
 	if err := c.Check(); err != nil {
@@ -49,14 +48,14 @@ func (n *Node) Configure(c *Cluster) error {
 	return nil
 }
 
-// place is where others reach this node, and with what it proves who it is. Zero: nowhere.
+// place is this node's cluster port, credentials and advertised address. It is zero on a standalone node.
 type place struct {
 	port    *peer.Port
 	cred    *peer.Credentials
 	address string
 }
 
-// samePlace tells configurations between which nothing is restarted.
+// samePlace reports whether switching from a to b needs no restart.
 func samePlace(a, b *Cluster) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -64,7 +63,7 @@ func samePlace(a, b *Cluster) bool {
 	return a.Listen == b.Listen && a.Advertise == b.Advertise && a.Name == b.Name
 }
 
-// open makes a place, or takes over the port of the one before.
+// open opens the port for c, or reuses the previous one.
 func (s *store) open(c *Cluster, old *Cluster, was place) (p place, err error) {
 	if c == nil {
 		return place{}, nil
@@ -84,7 +83,7 @@ func (s *store) open(c *Cluster, old *Cluster, was place) (p place, err error) {
 	return p, nil
 }
 
-// leave closes the port of a place, unless the next one has it too.
+// leave closes p's port unless next shares it.
 func (p place) leave(next place) error {
 	if p.port == nil || p.port == next.port {
 		return nil
@@ -92,7 +91,7 @@ func (p place) leave(next place) error {
 	return p.port.Close()
 }
 
-// configure makes c the configuration in force. After an error that of before is.
+// configure applies c. On an error the previous configuration stays in effect.
 func (s *store) configure(c *Cluster) error {
 	if !s.lockConfiguring() {
 		return closedError()
@@ -101,7 +100,7 @@ func (s *store) configure(c *Cluster) error {
 	old := s.cluster.Load()
 	err := s.change(c)
 	if err != nil && old != nil && s.place.cred != nil {
-		err = errors.Join(err, trust(s.place.cred, old)) // also the secrets
+		err = errors.Join(err, trust(s.place.cred, old)) // roll back the secrets too
 	}
 	if err != nil {
 		s.revive(err)
@@ -109,10 +108,10 @@ func (s *store) configure(c *Cluster) error {
 	return err
 }
 
-// change makes c the configuration in force. The caller holds configuring.
+// change applies c. The caller holds configuring.
 func (s *store) change(c *Cluster) error {
 	if s.membership.isReplaced() {
-		s.cluster.Store(c) // nothing runs any more that could follow it
+		s.cluster.Store(c) // raft is stopped for good
 		return nil
 	}
 	old, was := s.cluster.Load(), s.place
@@ -128,7 +127,7 @@ func (s *store) change(c *Cluster) error {
 	next, err := s.open(c, old, was)
 	gone := false
 	if err != nil && was.port != nil && c != nil && portOf(was.port.Addr().String()) == portOf(c.Listen) {
-		// Our own port is in the way.
+		// We still hold that port ourselves.
 		if err := s.stopMember(); err != nil {
 			return err
 		}
@@ -165,14 +164,14 @@ func (s *store) change(c *Cluster) error {
 	return errors.Join(err, s.start(old, was))
 }
 
-// abandon closes the port that is not used any more.
+// abandon closes the previous port unless it is reused.
 func (s *store) abandon(was, next place) {
 	if err := was.leave(next); err != nil {
 		s.log().Warn("failed to close the previous cluster port", zap.Error(err))
 	}
 }
 
-// stopMember lets another member lead and stops raft.
+// stopMember transfers leadership and stops raft.
 func (s *store) stopMember() error {
 	m := s.raftNode.Load()
 	if m == nil {
@@ -184,7 +183,7 @@ func (s *store) stopMember() error {
 	return m.end()
 }
 
-// start starts raft at a place, with a state that is as new as the newest snapshot.
+// start brings the state up to the newest snapshot and starts raft on p.
 func (s *store) start(c *Cluster, p place) error {
 	if s.pledge.Promises().Dropping {
 		err := s.emptyState()
@@ -225,8 +224,8 @@ func (s *store) startNetwork(c *Cluster) error {
 	return nil
 }
 
-// restart stops raft, runs between, and starts raft again, also if between fails. The files stay
-// open; [store.guard] reads and writes the log meanwhile.
+// restart stops raft, runs between, and starts raft again, even if between fails. The files stay open; [store.retrying]
+// reads and writes the log meanwhile.
 func (s *store) restart(between func() error) error {
 	if !s.lockConfiguring() {
 		return closedError()
@@ -244,19 +243,19 @@ func (s *store) restart(between func() error) error {
 	return err
 }
 
-// runs tells whether raft runs, or was at least started and not stopped.
+// runs reports whether raft has been started and not stopped.
 func (s *store) runs() bool {
 	m := s.raftNode.Load()
 	return m != nil && m.ctx.Err() == nil
 }
 
-// broken notes why raft, which was stopped to be started again, does not run.
+// broken records why raft failed to restart.
 func (s *store) broken(err error) {
 	why := "raft failed to restart and keeps retrying: " + err.Error()
 	s.standstill.Store(&why)
 }
 
-// revive starts raft again, however often that takes, if it does not run because of an error.
+// revive retries starting raft in the background, without limit, if err has left it stopped.
 func (s *store) revive(err error) {
 	if s.runs() || s.membership.isReplaced() {
 		return
@@ -280,7 +279,7 @@ func (s *store) revive(err error) {
 	})
 }
 
-// reviveOnce tries to start raft, and tells whether there is nothing left to try.
+// reviveOnce tries to start raft and reports whether retrying can stop.
 func (s *store) reviveOnce() bool {
 	if !s.lockConfiguring() {
 		return true
@@ -293,7 +292,7 @@ func (s *store) reviveOnce() bool {
 	select {
 	case <-m.ended:
 	default:
-		return false // the one before still has the log
+		return false // the previous instance still uses the log
 	}
 	c, p := s.cluster.Load(), s.place
 	var err error
@@ -313,7 +312,7 @@ func (s *store) reviveOnce() bool {
 	return true
 }
 
-// maxRevivePause is the longest pause between two tries to start raft again.
+// maxRevivePause caps the backoff between restart attempts.
 const maxRevivePause = 5 * time.Second
 
 func portOf(listen string) string {

@@ -4,17 +4,17 @@ import (
 	"maps"
 )
 
-// confirmed is the last entry that each process of a server said it had applied, by the nonce of the
-// process. A later process has a log that ends there or later; if not, its directory is an old copy.
+// confirmed maps each process of a server, by nonce, to the last applied index that it reported. A later process whose
+// log ends before that index runs on a stale copy of the data directory.
 type confirmed map[string]uint64
 
-// with is c after a process has said what it has applied. Nodes of the first release do not say which
-// process answers; what they say cannot be held against another one.
+// with returns c updated with a process's applied index. Nodes of the first release send no nonce, so their reports
+// cannot be attributed and are ignored.
 func (c confirmed) with(nonce string, applied uint64) confirmed {
 	if nonce == "" || applied <= c[nonce] {
 		return c
 	}
-	if c = maps.Clone(c); c == nil { // others read the one of before
+	if c = maps.Clone(c); c == nil { // readers share the old map
 		c = confirmed{}
 	}
 	c[nonce] = applied
@@ -30,8 +30,8 @@ func (c confirmed) with(nonce string, applied uint64) confirmed {
 	return c
 }
 
-// before is what other processes than this one have applied. What the process has applied itself says
-// nothing about its directory: it goes on while its pulse is on its way.
+// before returns the highest index applied by any other process. A process's own index says nothing about its
+// directory, because it advances while a pulse is in flight.
 func (c confirmed) before(nonce string) (last uint64) {
 	for other, index := range c {
 		if other != nonce {

@@ -9,27 +9,26 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/wire"
 )
 
-// contact is what a node knows of a server: what that said last, and when. All that is decided about members
-// (who votes, who is removed, where they are, what status says) is decided by these.
+// contact is the latest information about a server. Promotion, removal, addressing and status are all based on it.
 type contact struct {
-	said    nodeInfo  // in its last pulse, or when it was asked
-	address string    // where it is
-	at      time.Time // when it was there
+	said    nodeInfo  // from its last pulse or hello response
+	address string    // last known address
+	at      time.Time // when address was observed
 	called  time.Time // when its last pulse came
-	from    string    // the host that it called from
+	from    string    // source host of its requests
 	applied confirmed
-	level   int // that it understands, as it said when it was asked
+	level   int // feature level from its hello response
 
-	follows time.Time // since when it follows this leader without a gap; zero: it does not
-	silent  time.Time // since when this leader does not reach it; zero: it does
-	missed  bool      // the log says so
-	problem string    // why it has no vote, or does not count, as this leader sees it
+	follows time.Time // start of its uninterrupted contact with this leader, or zero
+	silent  time.Time // when it stopped responding to this leader, or zero
+	missed  bool      // it has been logged as unreachable
+	problem string    // why this leader does not promote it or cannot reach it
 
-	refusal string // why it and this server do not accept each other
-	cluster string // the one that it is in, if that is another one than ours
+	refusal string // why it and this server reject each other's credentials
+	cluster string // its cluster ID, if that differs from ours
 }
 
-// contacts are those with all servers that a node has heard of, itself included.
+// contacts tracks every server that this node has heard of, including itself.
 type contacts struct {
 	self      func() raft.ServerID
 	addresses *wire.Addresses // where raft finds the others
@@ -38,10 +37,10 @@ type contacts struct {
 	byID map[string]*contact
 }
 
-// recentContact is how long ago a follower may have heard of its leader.
+// recentContact is the longest that a healthy follower goes without hearing from its leader.
 const recentContact = 1500 * time.Millisecond
 
-// edit changes what is known of a server.
+// edit updates a server's contact under the lock.
 func (t *contacts) edit(id string, change func(*contact)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,7 +52,7 @@ func (t *contacts) edit(id string, change func(*contact)) {
 	change(c)
 }
 
-// of is a copy of what is known of a server.
+// of returns a copy of a server's contact.
 func (t *contacts) of(id string) contact {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -63,7 +62,7 @@ func (t *contacts) of(id string) contact {
 	return contact{}
 }
 
-// said remembers what a server says of itself.
+// said records a server's self-report.
 func (t *contacts) said(g nodeInfo) {
 	self := string(t.self())
 	t.edit(g.ID, func(c *contact) {
@@ -79,7 +78,7 @@ func (t *contacts) said(g nodeInfo) {
 	})
 }
 
-// located remembers where a server was at a time, if that is newer than what we know.
+// located records a server's address unless a newer observation exists.
 func (t *contacts) located(id, address string, at time.Time) {
 	if id == string(t.self()) || address == "" {
 		return
@@ -92,7 +91,7 @@ func (t *contacts) located(id, address string, at time.Time) {
 	})
 }
 
-// pulse remembers that a server called this one, and so can.
+// pulse records a pulse, which proves that its sender can reach this server.
 func (t *contacts) pulse(g nodeInfo) {
 	now := time.Now()
 	t.said(g)
@@ -100,7 +99,7 @@ func (t *contacts) pulse(g nodeInfo) {
 	t.edit(g.ID, func(c *contact) { c.called = now })
 }
 
-// answer remembers how a server answered this leader, or why it did not.
+// answer records the result of this leader's query to a server.
 func (t *contacts) answer(id string, g nodeInfo, err error) {
 	if err == nil && g.Replaced == "" {
 		t.said(g)
@@ -115,7 +114,7 @@ func (t *contacts) answer(id string, g nodeInfo, err error) {
 	})
 }
 
-// forgetFollowers forgets what only counts while this server leads.
+// forgetFollowers clears the fields that are valid only while this server leads.
 func (t *contacts) forgetFollowers() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,7 +129,7 @@ func (t *contacts) forget(id string) {
 	delete(t.byID, id)
 }
 
-// problems are those of the members, as this leader sees them.
+// problems returns the members' problems as this leader sees them, by ID.
 func (t *contacts) problems() map[string]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -143,7 +142,7 @@ func (t *contacts) problems() map[string]string {
 	return found
 }
 
-// whereabouts is where a server was, so many milliseconds ago, and what its process had applied.
+// whereabouts is a server's last known address and applied index. Age is in milliseconds.
 type whereabouts struct {
 	Address string `json:"address"`
 	Age     int64  `json:"age"`
@@ -151,7 +150,7 @@ type whereabouts struct {
 	Applied uint64 `json:"applied,omitempty"`
 }
 
-// whereabouts is where this server has heard of others.
+// whereabouts returns the last known addresses of the other servers.
 func (t *contacts) whereabouts() map[string]whereabouts {
 	self := string(t.self())
 	t.mu.Lock()

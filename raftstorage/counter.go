@@ -17,7 +17,7 @@ type counter struct {
 	drained chan struct{} // closed when draining and nothing is in flight
 }
 
-// next is a new command id.
+// next returns a new command ID.
 func (c *counter) next(session [8]byte) (id [16]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -27,7 +27,7 @@ func (c *counter) next(session [8]byte) (id [16]byte) {
 	return id
 }
 
-// admit takes a command of size bytes in, or says that there are too many.
+// admit counts a command of size bytes as in flight, or rejects it if a limit is reached.
 func (c *counter) admit(size int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,7 +52,7 @@ func (c *counter) done(size int) {
 	}
 }
 
-// drain admits nothing any more and waits for what is in flight.
+// drain rejects new commands and waits for those in flight.
 func (c *counter) drain(atMost time.Duration) {
 	c.mu.Lock()
 	c.drained = make(chan struct{})

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 )
 
-// data is what a node has on its disk: the log of raft, its snapshots, the state that the log makes, and what the
-// server has promised. It knows no other node.
+// data is a node's persistent storage: the raft log, snapshots, the state machine and the bootstrap pledge. It does no
+// networking.
 type data struct {
 	cfg      Config
 	identity atomic.Pointer[raft.ServerID]
@@ -22,7 +22,7 @@ type data struct {
 	logs     raft.LogStore
 	stable   raft.StableStore
 	db       *state.DB
-	guard    *disk.Guard // while raft does not run
+	retrying *disk.RetryingStore // used while raft is stopped
 	snaps    *disk.Snapshots
 	pledge   *form.Pledge
 	upkeep   upkeep
@@ -30,16 +30,16 @@ type data struct {
 	partial   atomic.Bool   // the state has never caught up with the cluster
 	completed atomic.Uint64 // the index at which it did, if in this process
 
-	rebuilt string                 // why the state does not come from state.db, or ""
+	rebuilt string                 // why the state was rebuilt, or ""
 	behind  bool                   // the log had entries that the state did not have
-	keeping sync.Mutex             // held while the copy of the cluster's id is written
-	keptID  atomic.Pointer[string] // the id of the cluster that there is a copy of
-	stop    chan struct{}          // closed when everything must end, whatever it waits for
+	keeping sync.Mutex             // held while the cluster-id file is written
+	keptID  atomic.Pointer[string] // the ID in the cluster-id file
+	stop    chan struct{}          // closed on shutdown, to abort all waits
 }
 
 func (d *data) log() *zap.Logger { return d.cfg.Logger() }
 
-// id is that of this server. It changes only when the server forgets everything to join others.
+// id returns this server's ID. It changes only when the server discards its data to join a cluster.
 func (d *data) id() raft.ServerID {
 	if id := d.identity.Load(); id != nil {
 		return *id
@@ -49,7 +49,7 @@ func (d *data) id() raft.ServerID {
 
 func (d *data) setID(id raft.ServerID) { d.identity.Store(&id) }
 
-// configuration is the newest one in log and snapshots; empty if there is none.
+// configuration returns the latest raft configuration in the log or snapshots; it is empty if there is none.
 func (d *data) configuration() (raft.Configuration, error) {
 	var none raft.Configuration
 	first, last, err := d.logEnds()
@@ -66,7 +66,7 @@ func (d *data) configuration() (raft.Configuration, error) {
 	}
 	for i := last; i >= first && i > 0; i-- {
 		var entry raft.Log
-		if err := d.guard.GetLog(i, &entry); err != nil {
+		if err := d.retrying.GetLog(i, &entry); err != nil {
 			return none, fmt.Errorf("read log: %w", err)
 		}
 		if entry.Type == raft.LogConfiguration {
@@ -77,7 +77,6 @@ func (d *data) configuration() (raft.Configuration, error) {
 	return known, nil
 }
 
-// soleVoter tells whether this server is the only one that votes.
 func (d *data) soleVoter(conf raft.Configuration) bool {
 	voters := votersOf(conf.Servers)
 	return len(voters) == 1 && voters[0].ID == d.id()

@@ -24,31 +24,32 @@ func (d *data) bootstrap(address string) (raft.Configuration, error) {
 	return alone, d.bootstrapAs(alone.Servers)
 }
 
-// bootstrapAs begins a cluster of these servers. Raft must not run meanwhile, see [store.restart].
+// bootstrapAs bootstraps a cluster of these servers. Raft must not run meanwhile, see [store.restart].
 func (d *data) bootstrapAs(servers []raft.Server) error {
-	if last, err := d.guard.LastIndex(); err != nil || last > 0 {
+	if last, err := d.retrying.LastIndex(); err != nil || last > 0 {
 		return errors.Join(errors.New("bootstrap: a log already exists"), err)
 	}
-	term, err := d.guard.GetUint64(currentTerm)
+	term, err := d.retrying.GetUint64(currentTerm)
 	if err != nil && !disk.IsAnswer(err) {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	if term > 1 {
 		return fmt.Errorf("the log is empty, but this server has been in term %d: restore the data directory from a backup", term)
 	}
-	if err := d.guard.SetUint64(currentTerm, 1); err != nil {
+	if err := d.retrying.SetUint64(currentTerm, 1); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	conf := raft.Configuration{Servers: servers}
 	entry := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}
-	if err := d.guard.StoreLog(entry); err != nil {
+	if err := d.retrying.StoreLog(entry); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	return nil
 }
 
-// checkClusterID compares the id of the cluster with the copy beside it, or makes that. A cluster
-// that has another id than when its secrets were made was recovered, perhaps a moment ago.
+// checkClusterID compares the state's cluster ID with the cluster-id file, or writes the file. They may differ after a
+// recovery, which changes the ID: the file then has the ID that the secrets were sealed with, or the recovery is still
+// pending.
 func (d *data) checkClusterID() error {
 	id := d.db.ClusterID()
 	if d.files == nil || id == "" {
@@ -68,19 +69,19 @@ func (d *data) checkClusterID() error {
 	return d.keepClusterID()
 }
 
-// followClusterID makes the copy of the cluster's id when there is one, or another one. Raft waits
-// for it, and it happens once in the life of most clusters.
+// followClusterID updates the cluster-id file when the ID is first set or changes. It blocks raft, but most clusters do
+// this only once.
 func (d *data) followClusterID() {
 	id := d.db.ClusterID()
 	if kept := d.keptID.Load(); id == "" || kept == nil || *kept == id {
-		return // nil: it has not been compared yet
+		return // nil: checkClusterID has not run yet
 	}
 	if err := d.keepClusterID(); err != nil {
 		d.log().Error("failed to write the copy of the cluster ID; retrying at the next start", zap.Error(err))
 	}
 }
 
-// keepClusterID makes the copy of the cluster's id, if there is space.
+// keepClusterID writes the cluster-id file. A full disk is not an error.
 func (d *data) keepClusterID() error {
 	d.keeping.Lock()
 	defer d.keeping.Unlock()
@@ -94,7 +95,7 @@ func (d *data) keepClusterID() error {
 	}
 	err := errors.Join(atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), false), atomicfile.Remove(d.cfg.path(joiningFile)))
 	if state.NoSpace(err) {
-		d.log().Warn("no space for the copy of the cluster's id", zap.Error(err)) // made at another start
+		d.log().Warn("no space for the copy of the cluster's id", zap.Error(err)) // retried at the next start
 		return nil
 	}
 	if err != nil {

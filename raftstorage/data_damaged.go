@@ -19,15 +19,14 @@ import (
 )
 
 const (
-	// damagedDir is how the names of directories begin that damaged files are set aside in.
+	// damagedDir is the name prefix of the directories that damaged files are moved to.
 	damagedDir = "damaged-"
-	// maxDamaged is after how many of them somebody has to look first.
+	// maxDamaged is how many such directories may exist before an operator must intervene.
 	maxDamaged = 3
 )
 
-// openOrSetAside opens the files. Those of a member of a cluster that are damaged are set aside, and
-// the server is a new one that the others let in and bring up to date. One that has nobody to learn
-// from is left as it is.
+// openOrSetAside opens the data directory. If a cluster member's files are damaged, it moves them aside, and the node
+// rejoins as a new server and catches up. The files of a node without peers are left untouched.
 func (d *data) openOrSetAside(c *Cluster) error {
 	err := d.openFiles(c)
 	if err == nil {
@@ -55,7 +54,7 @@ func (d *data) openOrSetAside(c *Cluster) error {
 	return nil
 }
 
-// closeFiles undoes what openFiles has done before it failed.
+// closeFiles cleans up after a failed openFiles.
 func (d *data) closeFiles() (err error) {
 	if d.db != nil {
 		err = d.db.Close()
@@ -71,8 +70,7 @@ func (d *data) closeFiles() (err error) {
 	return err
 }
 
-// maySetAside decides, after an error, whether the files of this server may be set aside: nil if so,
-// and otherwise the error.
+// maySetAside returns nil if the open error err allows moving the files aside, and otherwise the error to report.
 func (d *data) maySetAside(c *Cluster, err error) error {
 	var damage *disk.DamageError
 	if !errors.As(err, &damage) || c == nil || len(c.Join) == 0 || passing(err) {
@@ -80,7 +78,7 @@ func (d *data) maySetAside(c *Cluster, err error) error {
 	}
 	id, read := os.ReadFile(d.cfg.path(clusterIDFile))
 	if read != nil || strings.TrimSpace(string(id)) == "" {
-		return err // it would not know whom to join
+		return err // it would not know which cluster to rejoin
 	}
 	before, listed := filepath.Glob(d.cfg.path(damagedDir + "*"))
 	if listed != nil || len(before) >= maxDamaged {
@@ -89,14 +87,14 @@ func (d *data) maySetAside(c *Cluster, err error) error {
 	return nil
 }
 
-// passing tells errors that say nothing about what is on the disk.
+// passing reports whether err comes from the environment rather than from damaged files.
 func passing(err error) bool {
 	return state.NoSpace(err) || errors.Is(err, os.ErrPermission) ||
 		errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 
-// othersKnown tells whether the state of a server names other members. If it cannot be read, the
-// join list has to do.
+// othersKnown reports whether the stored state lists other members. If the state is unreadable it returns true, relying
+// on the join list.
 func othersKnown(cfg Config) bool {
 	names, err := state.StoredNames(cfg.Dir, state.Member)
 	if err != nil {
@@ -104,15 +102,14 @@ func othersKnown(cfg Config) bool {
 	}
 	self, err := os.ReadFile(cfg.path(serverIDFile))
 	if err != nil {
-		return len(names) > 1 // one of them is this one
+		return len(names) > 1 // one of them is this server
 	}
 	return slices.ContainsFunc(names, func(name string) bool { return name != strings.TrimSpace(string(self)) })
 }
 
-// setAside moves the files of a server into a directory of their own, in an order that can be
-// interrupted anywhere: an old id never comes together with an empty log, because such a server would
-// have forgotten what it has promised. The new server is bound to the cluster of the old one, so that
-// it joins that and forms no other. Keys of encryption stay where they are.
+// setAside moves a server's files into a new directory. The order is crash-safe: the old ID is never left with an empty
+// log, because such a server would have forgotten its votes and acknowledged entries. The new server is bound to the
+// old cluster, so that it rejoins it and forms no other. Encryption keys are not moved.
 func setAside(cfg Config, now time.Time) (dir string, err error) {
 	id, err := os.ReadFile(cfg.path(clusterIDFile))
 	if err != nil {

@@ -14,21 +14,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 )
 
-// dropCluster forgets the cluster of this server, which joins another one. Raft does not run meanwhile. It may
-// be interrupted at any point: the next start goes on.
+// dropCluster discards this server's cluster so that it can join another. Raft must be stopped. If it is interrupted,
+// the next start resumes it.
 func (d *data) dropCluster(joining string) error {
 	err := d.pledge.Change(func(v *form.Promises) error { v.Dropping, v.Joining = true, joining; return nil })
 	if err != nil {
 		return err
 	}
 	if err := d.emptyState(); err != nil {
-		// The log has everything still, and this server goes on with it.
+		// The log is still complete, so the server keeps its cluster.
 		return errors.Join(err, d.pledge.Change(func(v *form.Promises) error { v.Dropping, v.Joining = false, ""; return nil }))
 	}
-	return d.finishDrop() // if not now, raft does not start before it is done
+	return d.finishDrop() // on failure, start retries it before raft runs
 }
 
-// emptyState replaces the state by one in which nothing ever happened.
+// emptyState replaces the state with an empty one.
 func (d *data) emptyState() (err error) {
 	dir, err := os.MkdirTemp(d.cfg.Dir, "empty-")
 	if err != nil {
@@ -46,7 +46,7 @@ func (d *data) emptyState() (err error) {
 	return errors.Join(empty.Close(), d.db.Restore(&nothing))
 }
 
-// finishDrop empties the log. Raft does not run meanwhile.
+// finishDrop empties the log. Raft must be stopped.
 func (d *data) finishDrop() error {
 	first, last, err := d.logEnds()
 	if err != nil {
@@ -83,8 +83,7 @@ func (d *data) finishDrop() error {
 	return d.pledge.Change(func(v *form.Promises) error { v.Dropping = false; return nil })
 }
 
-// resumeDrop goes on where a server was interrupted while it forgot its own cluster. Nothing but
-// the log is open yet.
+// resumeDrop completes an interrupted dropCluster. The state is not open yet.
 func (d *data) resumeDrop() error {
 	if !d.pledge.Promises().Dropping {
 		return nil

@@ -14,14 +14,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 )
 
-// openFiles opens a data directory: the log first, because its lock makes the rest ours, then
-// the state, which is brought up to the newest snapshot if it is behind that.
+// openFiles opens a data directory: the log first, because its lock covers the whole directory, then the state, which
+// is brought up to the newest snapshot if it is behind that.
 func (d *data) openFiles(c *Cluster) (err error) {
 	if d.files, err = disk.OpenLog(d.cfg.dir()); err != nil {
 		return err
 	}
 	d.logs, d.stable = d.files, d.files
-	d.guard = d.newGuard(d.stop)
+	d.retrying = d.newRetryingStore(d.stop)
 	if d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger)); err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	return d.checkTogether()
 }
 
-// openMemory makes a store that keeps nothing.
+// openMemory opens a store without persistence.
 func (d *data) openMemory() error {
 	dir, err := os.MkdirTemp("", "dgate-memory-")
 	if err != nil {
@@ -67,7 +67,7 @@ func (d *data) openMemory() error {
 	d.cfg.Dir = dir
 	logs := raft.NewInmemStore()
 	d.logs, d.stable = logs, logs
-	d.guard = d.newGuard(d.stop)
+	d.retrying = d.newRetryingStore(d.stop)
 	d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
 	if d.db, err = state.Open(dir, state.Options{BootID: d.cfg.bootID}); err != nil {
 		return errors.Join(err, removeMemory(dir))
@@ -84,22 +84,22 @@ func removeMemory(dir string) error {
 	return nil
 }
 
-// newGuard makes a guard for one run of raft, which ends with stop.
-func (d *data) newGuard(stop <-chan struct{}) *disk.Guard {
+// newRetryingStore wraps the log and stable stores for one run of raft, which ends when stop is closed.
+func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 	logs, stable := d.logs, d.stable
 	if d.cfg.faults != nil {
 		logs, stable = d.cfg.faults(logs, stable)
 	}
-	return disk.NewGuard(disk.Options{
+	return disk.NewRetryingStore(disk.Options{
 		Logs: logs, Stable: stable, Logger: d.log, Pause: d.cfg.timing.retry, Stop: stop, Grown: d.logGrew,
 		Stall: d.cfg.timing.stall,
 	})
 }
 
-// isFresh tells a directory in which there is nothing yet. If the log is what is missing, the state
-// is perhaps the last copy of everything: it is refused before anything opens and discards it.
+// isFresh reports whether the directory is new. If only the log is missing, the state may be the last copy of the data,
+// so this fails before anything can open and discard it.
 func (d *data) isFresh() (bool, error) {
-	last, err := d.guard.LastIndex()
+	last, err := d.retrying.LastIndex()
 	if err != nil {
 		return false, fmt.Errorf("read log: %w", err)
 	}
@@ -110,7 +110,7 @@ func (d *data) isFresh() (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list snapshots: %w", err)
 	}
-	term, err := d.guard.GetUint64(currentTerm)
+	term, err := d.retrying.GetUint64(currentTerm)
 	if err != nil && !disk.IsAnswer(err) {
 		return false, fmt.Errorf("read log: %w", err)
 	}
@@ -131,8 +131,8 @@ func (d *data) logLost() error {
 	return disk.Damaged(fmt.Errorf("the log in %s is empty, but there is a state or a snapshot: restore %s from a backup", d.cfg.Dir, disk.LogFile))
 }
 
-// begin makes a new directory that of a cluster of one, or notes that others are waited for. The
-// log has its first entry, or the note is there, before there is a state.
+// begin bootstraps a one-node cluster in a new directory, or writes the joining marker. Either happens before the state
+// is created.
 func (d *data) begin(c *Cluster, fresh bool) error {
 	path := d.cfg.path(joiningFile)
 	switch {
@@ -152,7 +152,7 @@ func (d *data) begin(c *Cluster, fresh bool) error {
 	return nil
 }
 
-// bringUp restores the newest snapshot that is sound, if the state is behind it.
+// bringUp restores the newest valid snapshot, if the state is behind it.
 func (d *data) bringUp() error {
 	list, err := d.snaps.List()
 	if err != nil {
@@ -175,7 +175,7 @@ func (d *data) bringUp() error {
 	if len(problems) == 0 {
 		return nil
 	}
-	first, err := d.guard.FirstIndex()
+	first, err := d.retrying.FirstIndex()
 	if err == nil && first == 1 {
 		return nil // the log still has everything
 	}
@@ -198,10 +198,10 @@ func (d *data) restore(meta *raft.SnapshotMeta) error {
 	return errors.Join(d.db.Restore(r), r.Close())
 }
 
-// logEnds are the indexes of the first and the last entry of the log; 0 if it is empty.
+// logEnds returns the first and last index of the log, or 0 if it is empty.
 func (d *data) logEnds() (first, last uint64, err error) {
-	if first, err = d.guard.FirstIndex(); err == nil {
-		last, err = d.guard.LastIndex()
+	if first, err = d.retrying.FirstIndex(); err == nil {
+		last, err = d.retrying.LastIndex()
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("read log: %w", err)
@@ -209,8 +209,8 @@ func (d *data) logEnds() (first, last uint64, err error) {
 	return first, last, nil
 }
 
-// checkTogether refuses a log, a state and a snapshot that are not of one piece, and a log with
-// damaged entries, before raft gets to see them.
+// checkTogether verifies, before raft starts, that the log, state and snapshot are consistent and that no log entry is
+// corrupt.
 func (d *data) checkTogether() error {
 	first, last, err := d.logEnds()
 	if err != nil {
@@ -226,9 +226,9 @@ func (d *data) checkTogether() error {
 	}
 	for i := first; i <= last && i > 0; i++ {
 		var entry raft.Log
-		err := d.guard.GetLog(i, &entry)
+		err := d.retrying.GetLog(i, &entry)
 		if errors.Is(err, raft.ErrLogNotFound) && i <= snapshot {
-			i = snapshot // a snapshot that came from a leader stands for what was never here
+			i = snapshot // a snapshot installed by the leader covers the gap
 			continue
 		}
 		if err != nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 )
 
-// appendRecovery makes this server the only one of another cluster. Raft does not run meanwhile. The id
-// comes first: from then on nobody of the old cluster is let near. If what makes it true is not written,
-// the next start of raft forgets it, see [store.checkRecovering].
+// appendRecovery makes this server the only member of a new cluster. Raft must be stopped. The new ID is saved first,
+// which shuts out members of the old cluster. If the configuration entry is then not written, the next start discards
+// the ID; see [store.checkRecovering].
 func (d *data) appendRecovery(id, address string) error {
 	err := d.pledge.Change(func(v *form.Promises) error { *v = form.Promises{Number: v.Number, Recovering: id}; return nil })
 	if err != nil {
@@ -22,8 +22,8 @@ func (d *data) appendRecovery(id, address string) error {
 	return d.appendAlone(address)
 }
 
-// checkRecovering forgets a recovery that was interrupted before it was in the log: this server is a
-// member like any other then, and its cluster has the id of before. Servers are those of the log.
+// checkRecovering discards a recovery that was interrupted before its entry reached the log; the server then remains an
+// ordinary member of its old cluster. servers is the configuration in the log.
 func (d *data) checkRecovering(servers []raft.Server) {
 	id := d.pledge.Promises().Recovering
 	if id == "" || d.db.ClusterID() == id || len(servers) == 1 && servers[0].ID == d.id() {
@@ -35,16 +35,15 @@ func (d *data) checkRecovering(servers []raft.Server) {
 	}
 }
 
-// appendAlone makes this server the only one, by an entry of a term of its own behind the log.
-// Raft does not run meanwhile.
+// appendAlone appends, in a new term, a configuration with only this server. Raft must be stopped.
 func (d *data) appendAlone(address string) error {
-	last, err := d.guard.LastIndex()
+	last, err := d.retrying.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read log: %w", err)
 	}
 	var before raft.Log
 	if last > 0 {
-		if err := d.guard.GetLog(last, &before); err != nil {
+		if err := d.retrying.GetLog(last, &before); err != nil {
 			return fmt.Errorf("read log: %w", err)
 		}
 	}
@@ -56,7 +55,7 @@ func (d *data) appendAlone(address string) error {
 	if len(snaps) > 0 {
 		last, term = max(last, snaps[0].Index), max(term, snaps[0].Term)
 	}
-	now, err := d.guard.GetUint64(currentTerm)
+	now, err := d.retrying.GetUint64(currentTerm)
 	if err != nil && !disk.IsAnswer(err) {
 		return fmt.Errorf("read log: %w", err)
 	}
@@ -65,11 +64,11 @@ func (d *data) appendAlone(address string) error {
 	if address == "" {
 		alone.Servers[0].Address = localAddress
 	}
-	if err := d.guard.SetUint64(currentTerm, term); err != nil {
+	if err := d.retrying.SetUint64(currentTerm, term); err != nil {
 		return fmt.Errorf("write log: %w", err)
 	}
 	entry := &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(alone), AppendedAt: time.Now()}
-	if err := d.guard.StoreLog(entry); err != nil {
+	if err := d.retrying.StoreLog(entry); err != nil {
 		return fmt.Errorf("write log: %w", err)
 	}
 	return nil

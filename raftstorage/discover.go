@@ -19,7 +19,7 @@ type resolver interface {
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 }
 
-// CheckJoin says what is wrong with one entry of the join list. It looks nothing up.
+// CheckJoin validates one entry of the join list. It does no DNS lookups.
 func CheckJoin(entry string) error {
 	_, err := parseJoin(entry)
 	return err
@@ -75,8 +75,8 @@ func splitAddress(address string) (host, port string, err error) {
 	return host, port, nil
 }
 
-// resolveJoin looks up the addresses behind the entries of the join list, each once and in order.
-// What cannot be looked up is in the error, by its entry; the other addresses are returned too.
+// resolveJoin resolves the join list to unique addresses, in order. The error names the entries that failed; the
+// addresses of the others are still returned.
 func resolveJoin(ctx context.Context, r resolver, entries []string) (addresses []string, err error) {
 	var problems []error
 	for _, text := range entries {

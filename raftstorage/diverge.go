@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// compareStates tells whether a state that has a hash at an index can be compared with that of db, and how it
-// differs, or "".
+// compareStates compares hash with db's hash at index. It reports whether db has one, and describes the difference, if
+// any.
 func compareStates(db *state.DB, index uint64, hash string) (compared bool, diverged string) {
 	ours, ok := db.HashAt(index)
 	if !ok || ours == hash {
@@ -27,11 +27,11 @@ func compareStates(db *state.DB, index uint64, hash string) (compared bool, dive
 
 func short(hash string) string { return hash[:min(len(hash), 12)] }
 
-// copyPause is between two tries to copy the state of the leader, which can be large.
+// copyPause is the minimum time between attempts to copy the leader's state, which can be large.
 const copyPause = 30 * time.Second
 
-// compared is told how the state of this node differs from that of the leader, or "". If it does, there is a
-// mistake in this program, and a copy of the leader's takes its place. One goroutine calls it.
+// compared handles the result of a state comparison with the leader. Divergence is a bug, and is repaired by copying
+// the leader's state. It is not safe for concurrent use.
 func (s *store) compared(ctx context.Context, diverged string) {
 	if diverged == "" || s.db.Halted() != nil {
 		s.diverged.Store(nil)
@@ -52,7 +52,7 @@ func (s *store) compared(ctx context.Context, diverged string) {
 	s.diverged.Store(nil)
 }
 
-// serveSnapshot sends the state of this leader, with everything agreed on.
+// serveSnapshot streams the leader's state, including all committed entries.
 func (s *store) serveSnapshot(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 	if _, err := s.serveBarrier(ctx, from, r); err != nil {
 		return nil, err
@@ -67,14 +67,14 @@ func (s *store) serveSnapshot(ctx context.Context, from peer.Identity, r *http.R
 	}), nil
 }
 
-// stream is an answer that is written as it is made.
+// stream is a streamed RPC response.
 type stream func(w io.Writer) error
 
-// WriteTo implements [io.WriterTo]; nobody needs the count.
+// WriteTo implements [io.WriterTo]. The count is unused and always 0.
 func (f stream) WriteTo(w io.Writer) (int64, error) { return 0, f(w) }
 
-// resync replaces the state by that of the leader. Nothing is applied meanwhile, so what comes is
-// as new as what goes.
+// resync replaces the state with the leader's. Applying is paused meanwhile, so the copy is at least as new as the
+// state that it replaces.
 func (s *store) resync(ctx context.Context) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
@@ -82,7 +82,7 @@ func (s *store) resync(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("copy the state: %w", err)
 	}
-	defer func() { _ = errors.Join(f.Close(), os.Remove(f.Name())) }() // nothing is kept in it
+	defer func() { _ = errors.Join(f.Close(), os.Remove(f.Name())) }() // only a temporary file
 	if err := s.rpc.callLeader(ctx, "snapshot", nil, f); err != nil {
 		return fmt.Errorf("copy the state: %w", err)
 	}

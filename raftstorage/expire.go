@@ -9,11 +9,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// expireEvery is how often a leader looks for resources whose time is over. Nobody reads them any more, and every
-// change removes some; this is for when there are no changes.
+// expireEvery is how often the leader looks for expired resources. Reads skip them and every write removes some, so
+// this matters only in an idle cluster.
 const expireEvery = 10 * time.Second
 
-// expire removes such resources while this node leads.
+// expire removes expired resources while this node leads.
 func (s *store) expire(ctx context.Context) {
 	for sleep(ctx, expireEvery) {
 		if err := s.removeExpired(ctx); err != nil && ctx.Err() == nil {

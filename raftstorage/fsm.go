@@ -20,10 +20,9 @@ var _ raft.BatchingFSM = (*fsm)(nil)
 // Apply implements raft.FSM.
 func (f *fsm) Apply(entry *raft.Log) any { return f.ApplyBatch([]*raft.Log{entry})[0] }
 
-// ApplyBatch implements raft.BatchingFSM. It does not return before the batch is applied, or the
-// state refuses to go on, or this member ends: what it answers without having applied it, raft would
-// not bring again. While a member ends, raft goes on with the batches that it has, and leaves some
-// out: after that moment none is applied, as the state would have a hole that nobody ever fills.
+// ApplyBatch implements raft.BatchingFSM. It blocks until the batch is applied, the state halts, or raft shuts down,
+// because raft never redelivers an entry. During shutdown raft delivers some queued batches and skips others, so none
+// is applied from then on: it would leave a permanent gap in the state.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	entries := make([]state.Entry, len(logs))
 	for i, l := range logs {
@@ -34,7 +33,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	defer f.m.s.applying.RUnlock()
 	haltedBefore := f.m.s.db.Halted() != nil
 	var outcomes []state.Outcome
-	f.m.guard.Retry("write state", func() error {
+	f.m.retrying.Retry("write state", func() error {
 		if f.m.ctx.Err() != nil {
 			return nil
 		}
@@ -43,19 +42,19 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		for _, o := range f.m.s.db.Apply(entries[len(outcomes):]) {
 			if storage := new(state.StorageError); errors.As(o.Err, &storage) {
-				f.m.guard.Blocked(true)
-				return storage // and so are all after it
+				f.m.retrying.Blocked(true)
+				return storage // all later entries failed too
 			}
 			outcomes = append(outcomes, o)
 		}
 		return nil
 	})
-	f.m.guard.Blocked(false)
+	f.m.retrying.Blocked(false)
 	if err := f.m.s.db.Halted(); err != nil && !haltedBefore {
 		f.m.s.log().Error("this node is read-only from now on and needs a newer version of the program", zap.Error(err))
 	}
 	f.m.s.followClusterID()
-	answers := make([]any, len(logs)) // as many as asked for: raft panics otherwise
+	answers := make([]any, len(logs)) // one per entry, or raft panics
 	for i := range answers {
 		if i < len(outcomes) {
 			answers[i] = outcomes[i]
@@ -66,11 +65,11 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return answers
 }
 
-// Snapshot implements raft.FSM. Raft would make a directory that is gone again, and the next start
-// would find a snapshot without a log.
+// Snapshot implements raft.FSM. It fails while storage is failing: raft would recreate a deleted data directory, and
+// the next start would find a snapshot without a log.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.m.ctx.Err() != nil {
-		return nil, ErrClosed // raft counts entries that were not applied any more
+		return nil, ErrClosed // raft's index includes entries that were dropped during shutdown
 	}
 	if err := f.m.s.storageFailure(); err != nil {
 		return nil, err
@@ -84,7 +83,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. Raft calls it when a leader sends a snapshot.
 func (f *fsm) Restore(r io.ReadCloser) error {
-	f.m.s.applying.RLock() // a copy of the leader's state can be on its way, which is older
+	f.m.s.applying.RLock() // a resync with an older state may be in progress
 	defer f.m.s.applying.RUnlock()
 	err := errors.Join(f.m.s.db.Restore(r), r.Close())
 	if err == nil {
@@ -94,7 +93,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	return err
 }
 
-// fsmSnapshot is a snapshot on its way to its file.
+// fsmSnapshot is a snapshot that has yet to be persisted.
 type fsmSnapshot struct {
 	m    *raftNode
 	snap *state.Snapshot

@@ -10,16 +10,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// fillBatch is how many entries are applied at once when raft has left some out.
+// fillBatch is the batch size for applying skipped entries.
 const fillBatch = 64
 
-// fill applies the entries before one that raft brings, if the state does not have them. They are
-// agreed on, as the later one is. Raft brings none of its own entries, so there are gaps; that
-// anything else is missing would be a mistake, and the state of this node another one for ever.
+// fill applies any commands between the applied index and before, which are committed because the later entry is. Gaps
+// are normal, as raft does not deliver its internal entries; but a skipped command would make this node diverge
+// permanently.
 func (f *fsm) fill(before uint64) error {
 	db := f.m.s.db
 	if db.Halted() != nil {
-		return nil // it applies nothing
+		return nil // a halted state applies nothing
 	}
 	var missing []state.Entry
 	for i := db.Applied() + 1; i < before; i++ {
@@ -46,7 +46,7 @@ func (f *fsm) fill(before uint64) error {
 	return f.applyMissing(missing)
 }
 
-// covered says up to which index a snapshot stands for an entry that is not in the log.
+// covered returns the last index of an applied snapshot that covers index, which is missing from the log.
 func (f *fsm) covered(index uint64) (uint64, error) {
 	snaps, err := f.m.s.snaps.List()
 	if err != nil {
@@ -65,7 +65,6 @@ func (f *fsm) covered(index uint64) (uint64, error) {
 		"restart this node, and if that does not help, delete its data directory and let it join again", index, f.m.s.db.Applied())
 }
 
-// applyMissing applies entries that raft did not bring.
 func (f *fsm) applyMissing(entries []state.Entry) error {
 	if len(entries) == 0 {
 		return nil
@@ -77,5 +76,5 @@ func (f *fsm) applyMissing(entries []state.Entry) error {
 			return storage
 		}
 	}
-	return nil // what else there is to say, the entry after them is told
+	return nil // other errors surface when the next entry is applied
 }

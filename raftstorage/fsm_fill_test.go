@@ -46,15 +46,15 @@ func TestStoppedWhileStateFails(t *testing.T) {
 	plugged := plug(t, dir, "dirty")
 	f := machine(t, dir)
 	ctx, end := context.WithCancel(t.Context())
-	f.m.ctx, f.m.guard = ctx, f.m.s.newGuard(ctx.Done())
-	f.m.guard.Pause = time.Hour
+	f.m.ctx, f.m.retrying = ctx, f.m.s.newRetryingStore(ctx.Done())
+	f.m.retrying.Pause = time.Hour
 	newest := last(t, f)
 	gaveUp := make(chan struct{})
 	go func() {
 		defer close(gaveUp)
 		f.Apply(f.entry(t, newest-1))
 	}()
-	waittest.Until(t, "fail to write", func() bool { return f.m.guard.Failed() != nil })
+	waittest.Until(t, "fail to write", func() bool { return f.m.retrying.Failed() != nil })
 	must(t, os.Remove(plugged))
 	end()
 	<-gaveUp
@@ -89,7 +89,7 @@ func TestFollowerStoppedWhileStateFails(t *testing.T) {
 		m := c.nodes[f].store.raftNode.Load()
 		c.eventually("have batches that wait", func() bool {
 			waiting, err := strconv.Atoi(m.raft.Stats()["fsm_pending"])
-			return err == nil && waiting > 0 && m.guard.Failed() != nil
+			return err == nil && waiting > 0 && m.retrying.Failed() != nil
 		})
 		must(t, os.Remove(plugged))
 		stop(t, c.nodes[f])
@@ -105,8 +105,8 @@ func machine(t *testing.T, dir string) *fsm {
 	s := &store{data: data{cfg: logged(t, Config{Dir: dir, timing: quick()}).withDefaults(), stop: make(chan struct{})}}
 	must(t, s.openFiles(nil))
 	t.Cleanup(func() { must(t, s.close()) })
-	m := &raftNode{s: s, ctx: t.Context(), guard: s.newGuard(s.stop)}
-	m.logs = disk.NewLogCache(m.guard)
+	m := &raftNode{s: s, ctx: t.Context(), retrying: s.newRetryingStore(s.stop)}
+	m.logs = disk.NewLogCache(m.retrying)
 	return &fsm{m}
 }
 

@@ -7,11 +7,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// clusterConfig is the configuration in force; nil: alone.
+// clusterConfig returns the current configuration, or nil on a standalone node.
 func (s *store) clusterConfig() *Cluster { return s.cluster.Load() }
 
-// later runs what restarts the member, and so cannot be run by one of its goroutines. The store
-// waits for it when it is closed.
+// later runs job in a goroutine that close waits for. It is for jobs that restart raft and so cannot run in a
+// raftNode's goroutines.
 func (s *store) later(job func()) { s.wg.Go(job) }
 
 // retire stops raft and the port for good, while the node goes on serving what it has.
@@ -22,7 +22,7 @@ func (s *store) retire() {
 	defer s.configuring.Unlock()
 	if m := s.raftNode.Load(); m != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), transferTime)
-		_ = m.stepDown(ctx) // the others elect one
+		_ = m.stepDown(ctx) // on failure the others elect a leader
 		cancel()
 		if err := m.end(); err != nil {
 			s.log().Error("failed to stop raft: " + err.Error())
@@ -34,7 +34,7 @@ func (s *store) retire() {
 	s.place = place{}
 }
 
-// lockConfiguring locks configuring, or returns false when the store is closed, which keeps it.
+// lockConfiguring locks configuring. It returns false if the store is closed, as close never unlocks it.
 func (s *store) lockConfiguring() bool {
 	for !s.configuring.TryLock() {
 		select {
@@ -50,17 +50,15 @@ func (s *store) lockConfiguring() bool {
 	return true
 }
 
-// call has the server at an address run a method.
 func (s *store) call(ctx context.Context, address, method string, in, out any) error {
 	return s.rpc.call(ctx, address, method, in, out)
 }
 
-// callLeader has the leader run a method.
 func (s *store) callLeader(ctx context.Context, method string, in, out any) error {
 	return s.rpc.callLeader(ctx, method, in, out)
 }
 
-// running is raft as it runs, or stopped for a moment; nil before it has ever been started.
+// running returns the current raftNode, which may be stopped, or nil before the first start.
 func (s *store) running() *raftNode { return s.raftNode.Load() }
 
 // standsStill says why raft does not run, or "".
@@ -71,10 +69,10 @@ func (s *store) standsStill() string {
 	return ""
 }
 
-// yieldLocks gives back the locks of this node, which is about to leave.
+// yieldLocks releases this node's locks before it leaves the cluster.
 func (s *store) yieldLocks(ctx context.Context) { s.locks.Yield(ctx) }
 
-// refused is told when a server of another cluster calls raft.
+// refused logs, rate-limited, a raft connection from a server of another cluster.
 func (s *store) refused(err error) {
 	if _, ok := s.strangers.pass(""); !ok {
 		return

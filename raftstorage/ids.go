@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 )
 
-// serverID reads the id of this server, or makes one. It is never configured: a server that lost
-// its directory is another server, or it would break promises that it cannot remember.
+// serverID reads or generates this server's ID. It is not configurable: a server that lost its directory must get a new
+// ID, or it would violate votes and acknowledgments that it has forgotten.
 func serverID(cfg Config, fresh bool) (string, error) {
 	path := cfg.path(serverIDFile)
 	data, err := os.ReadFile(path)
@@ -37,7 +37,7 @@ func serverID(cfg Config, fresh bool) (string, error) {
 	return id, nil
 }
 
-// newServerID is the host's name, for people, and eight random digits.
+// newServerID returns the host name, for readability, followed by eight random hex digits.
 func newServerID() string {
 	host, err := os.Hostname()
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
-// quickEnd runs f with a context of a moment, which must be the end of it.
-func quickEnd(t *testing.T, what string, f func(ctx context.Context) error) {
+// failsSoon runs f with a short deadline, which must end it, and reports whether it has failed.
+func failsSoon(t *testing.T, what string, f func(ctx context.Context) error) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
@@ -19,27 +19,31 @@ func quickEnd(t *testing.T, what string, f func(ctx context.Context) error) {
 	go func() { done <- f(ctx) }()
 	select {
 	case err := <-done:
-		if err == nil {
-			t.Errorf("%s: there is nobody to ask, and it says nothing", what)
-		}
+		return err != nil
 	case <-time.After(10 * time.Second):
-		t.Errorf("%s goes on after its context", what)
+		t.Fatalf("%s goes on after its context", what)
+		return false
 	}
 }
 
-// A leader that is known and cannot be asked is not asked for ever.
+// A call to a leader that is known but unavailable ends with its context. An election or a follower's read can undo the
+// setup of a case, which is then repeated.
 func TestAskingALeaderEnds(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	l := c.leads()
-	m := c.nodes[l].store.raftNode.Load()
-	m.settled.Store(0) // as while its state is busy with what was agreed on before
-	quickEnd(t, "transfer", func(ctx context.Context) error { return c.nodes[l].Transfer(ctx, "") })
-	m.settled.Store(m.raft.CurrentTerm())
-	// Its heartbeats arrive, and it cannot be dialled.
-	s := c.nodes[(l+1)%3].store
-	id := raft.ServerID(c.nodes[l].Status().ID)
-	s.addresses.Set(id, raft.ServerAddress(ports.Free(t)))
-	quickEnd(t, "barrier", c.nodes[(l+1)%3].Barrier)
-	stop(t, c.nodes[(l+1)%3]) // which asks it as well
+	c.eventually("fail a transfer", func() bool {
+		l := c.leads()
+		m := c.nodes[l].store.raftNode.Load()
+		m.settled.Store(0) // as while it applies the entries of earlier terms
+		defer m.settled.Store(m.raft.CurrentTerm())
+		return failsSoon(t, "transfer", func(ctx context.Context) error { return c.nodes[l].Transfer(ctx, "") })
+	})
+	var follower *Node
+	c.eventually("fail a barrier", func() bool { // the leader's heartbeats arrive, but it cannot be dialed
+		l := c.leads()
+		follower = c.nodes[(l+1)%3]
+		follower.store.addresses.Set(raft.ServerID(c.nodes[l].Status().ID), raft.ServerAddress(ports.Free(t)))
+		return failsSoon(t, "barrier", follower.Barrier)
+	})
+	stop(t, follower) // which also calls the leader
 }

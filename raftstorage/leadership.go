@@ -10,25 +10,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leader is who leads, as far as this node knows. The zero value is nobody.
+// leader identifies the current leader as this node sees it. The zero value means that none is known.
 type leader struct {
 	self    bool
-	term    uint64 // if it is this node
+	term    uint64 // set only if self
 	id      raft.ServerID
-	address string // where it can be called; "" if it is this node
+	address string // "" if self
 }
 
 func (l leader) known() bool { return l.self || l.id != "" }
 
-// leadership is who leads, for those who wait for it.
+// leadership tracks the current leader and notifies waiters of changes.
 type leadership struct {
 	mu      sync.Mutex
 	now     leader
-	changed chan struct{} // closed and replaced at every change; nil when nobody waits
+	changed chan struct{} // closed and replaced at every change; nil without waiters
 	ended   bool
 }
 
-// end ends all waiting for a leader: this node is being closed.
+// end wakes all waiters on shutdown.
 func (l *leadership) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,7 +58,7 @@ func (l *leadership) set(now leader) {
 	}
 }
 
-// get is who leads now, and what is closed when that changes.
+// get returns the current leader and a channel that is closed when it changes.
 func (l *leadership) get() (leader, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,7 +68,7 @@ func (l *leadership) get() (leader, <-chan struct{}) {
 	return l.now, l.changed
 }
 
-// wait blocks until somebody leads, ctx is done or this node is closed.
+// wait blocks until a leader is known, ctx is done or this node is closed.
 func (l *leadership) wait(ctx context.Context) (leader, error) {
 	for {
 		now, changed := l.get()
@@ -86,11 +86,11 @@ func (l *leadership) wait(ctx context.Context) (leader, error) {
 	}
 }
 
-// errDeposed is why a call ends that was made to a leader of whom nobody hears any more.
+// errDeposed cancels a call to a server that is no longer the known leader.
 var errDeposed = errors.New("leadership lost")
 
-// whileLeading is ctx for as long as the same server leads, as far as this node knows. Who is cut off from
-// its leader would otherwise wait for an answer long after there is another one.
+// whileLeading returns a context that is canceled when the leader changes. Otherwise a node that is cut off from its
+// leader would wait for a response long after a new election.
 func (l *leadership) whileLeading(ctx context.Context, of leader) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	now, changed := l.get()
@@ -107,7 +107,7 @@ func (l *leadership) whileLeading(ctx context.Context, of leader) (context.Conte
 	return ctx, func() { cancel(nil) }
 }
 
-// other gives another leader than the one that did not help some time to appear.
+// other waits up to atMost for the leader to change from than.
 func (l *leadership) other(ctx context.Context, than leader, atMost time.Duration) {
 	now, changed := l.get()
 	if now != than {
@@ -122,7 +122,7 @@ func (l *leadership) other(ctx context.Context, than leader, atMost time.Duratio
 	}
 }
 
-// Role says what a node is in its group.
+// Role is a node's Raft state.
 type Role string
 
 // The roles of nodes.

@@ -8,18 +8,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// What members of level 1 need. This file can go together with level 1.
+// Compatibility with level 1 members. Delete this file when level 1 is no longer supported.
 
-// comparison is how they ask a leader whether its state had the same hash at an index; others send their pulse.
+// comparison is a level 1 member's request to compare its state hash at an index with the leader's. Newer members use
+// the pulse.
 type comparison struct {
 	Index uint64 `json:"index"`
 	Hash  string `json:"hash"`
 }
 
-// verdict is the answer; empty if all is well.
+// verdict is the response to a comparison. It is empty if the states match.
 type verdict struct {
 	Diverged string `json:"diverged,omitempty"`
-	Unknown  bool   `json:"unknown,omitempty"` // it cannot be told, or not yet
+	Unknown  bool   `json:"unknown,omitempty"` // the leader has no hash for that index, or not yet
 }
 
 // serveCompare compares the state of another member with that of this leader.
@@ -28,12 +29,12 @@ func (s *store) serveCompare(_ context.Context, _ peer.Identity, theirs comparis
 	return verdict{diverged, !compared}, nil
 }
 
-// They do not write the records of their sessions anew: they call the leader, and a leader
-// of level 1 ends the session of whoever does not call. So while there is one, a member does both, and
-// ends no session without a beat.
+// levelBeats is the level at which sessions are renewed by rewriting their records. Level 1 members send keepalive RPCs
+// instead, and a level 1 leader expires sessions that send none. So while such a member exists, nodes do both and do
+// not expire sessions that have no beat.
 const levelBeats = 2
 
-// Calls tells whether some member still keeps its session alive by calls to the leader.
+// Calls reports whether any member still renews its session with keepalive RPCs.
 func (g storeLocks) Calls() bool { return !g.s.membership.understood(levelBeats) }
 
 // KeepAlive calls the leader.
@@ -45,7 +46,7 @@ type keepAliveRequest struct {
 	Session string `json:"session"`
 }
 
-// serveKeepAlive tells whether a session lives; not_found means that it does not.
+// serveKeepAlive returns not_found if the session has ended.
 func (s *store) serveKeepAlive(ctx context.Context, from peer.Identity, in keepAliveRequest) (any, error) {
 	if _, err := s.serveBarrier(ctx, from, nil); err != nil {
 		return nil, err

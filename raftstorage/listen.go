@@ -20,8 +20,8 @@ func (s *store) listen(c *Cluster) (*peer.Port, *peer.Credentials, error) {
 	return port, cred, nil
 }
 
-// trust makes credentials follow the configuration. Without secret and files nobody else has what
-// this node trusts.
+// trust updates cred from the configuration. Without a secret or files it uses a random secret, so no peer can
+// authenticate.
 func trust(cred *peer.Credentials, c *Cluster) error {
 	var err error
 	switch {
@@ -38,7 +38,7 @@ func trust(cred *peer.Credentials, c *Cluster) error {
 	return nil
 }
 
-// advertise finds where others reach this node.
+// advertise returns the address at which peers reach this node.
 func advertise(c *Cluster, listening net.Addr) (string, error) {
 	host, port, err := net.SplitHostPort(listening.String())
 	if err != nil {

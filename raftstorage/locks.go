@@ -11,13 +11,13 @@ import (
 // Lock is a lock that this node holds. Its methods may be called from several goroutines.
 type Lock = lock.Lock
 
-// ErrUnlocked is the cause of the context of a lock that was given back. Others mean that it was lost.
+// ErrUnlocked is the context cause of a released lock. Any other cause means that the lock was lost.
 var ErrUnlocked = lock.ErrUnlocked
 
-// Lock waits until this node has the lock called name, and nobody else in the cluster, also no
-// other caller on this node. Callers on one node get it in the order in which they asked.
+// Lock blocks until the caller holds the named lock. The lock is exclusive across the cluster, including other callers
+// on this node, which acquire it in FIFO order.
 //
-// The error is that of ctx, or a *[resource.Error]: no_leader if there is none to ask for 5 s.
+// The error is that of ctx, or a *[resource.Error]: no_leader if there is no leader for 5 s.
 func (n *Node) Lock(ctx context.Context, name string) (*Lock, error) {
 	s, err := n.current()
 	if err != nil {
@@ -26,7 +26,7 @@ func (n *Node) Lock(ctx context.Context, name string) (*Lock, error) {
 	return s.locks.Acquire(ctx, name, true)
 }
 
-// TryLock is Lock without waiting for others: it returns nil if somebody has the lock.
+// TryLock is like Lock but returns nil if the lock is already held.
 func (n *Node) TryLock(ctx context.Context, name string) (*Lock, error) {
 	s, err := n.current()
 	if err != nil {
@@ -35,13 +35,12 @@ func (n *Node) TryLock(ctx context.Context, name string) (*Lock, error) {
 	return s.locks.Acquire(ctx, name, false)
 }
 
-// Once tells one caller in the cluster to do the part of a job that is due in a slot: it is true
-// once per slot, and never again for that slot or one that sorts before it. Slots are compared as
-// text; times in UTC as of RFC 3339, cut to the period of the job, are good ones.
+// Once elects one caller in the cluster to run a job for a slot. It returns true once per slot, and never again for
+// that slot or one that sorts before it. Slots are compared as strings; RFC 3339 times in UTC, truncated to the job's
+// period, work well.
 //
-// After an error the work may have been given to this caller without its knowing, and then nobody
-// does it: work that must not be left out is done again in the next slot. Codes: no_leader,
-// outcome_unknown, bad_request.
+// After an error the slot may have been assigned to this caller anyway, and then no node runs it, so the next slot must
+// make up for essential work. Codes: no_leader, outcome_unknown, bad_request.
 func (n *Node) Once(ctx context.Context, job, slot string) (bool, error) {
 	s, err := n.current()
 	if err != nil {
@@ -50,8 +49,8 @@ func (n *Node) Once(ctx context.Context, job, slot string) (bool, error) {
 	return s.locks.Once(ctx, job, slot)
 }
 
-// LastRun tells the last slot of a job that [Node.Once] gave away, as far as this node knows, and the id of the
-// server that got it. Both are empty if there was none.
+// LastRun returns the last slot that [Node.Once] assigned for a job and the ID of the server that got it, according to
+// the local state. Both are empty if there is none.
 func (n *Node) LastRun(job string) (slot, server string, err error) {
 	s, err := n.current()
 	if err != nil {
@@ -60,7 +59,7 @@ func (n *Node) LastRun(job string) (slot, server string, err error) {
 	return s.locks.LastRun(job)
 }
 
-// startLocking begins to watch over sessions. This node has none of its own until it locks something.
+// startLocking starts the lock manager. This node opens no session until it first takes a lock.
 func (s *store) startLocking() {
 	timing := lock.DefaultTiming()
 	if s.cfg.locks != nil {
@@ -71,7 +70,7 @@ func (s *store) startLocking() {
 	s.wg.Go(func() { s.locks.Watch(s.stop) })
 }
 
-// storeLocks is what sessions and locks do with a store.
+// storeLocks adapts a store to [lock.Group].
 type storeLocks struct{ s *store }
 
 var _ lock.Group = storeLocks{}

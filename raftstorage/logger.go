@@ -28,8 +28,8 @@ func newLogger(to func() *zap.Logger) hclog.Logger {
 	return &logger{Logger: hclog.NewNullLogger(), to: to, name: "raft", quiet: &silence{}}
 }
 
-// routine messages are warnings or errors to raft, but belong to every start, election and node that is down.
-// What people should know of these is told by tellLeaders and tellSilent.
+// routine lists raft warnings and errors that accompany every start, election and node outage. tellLeaders and
+// tellSilent log what operators need to know about those events.
 var routine = []string{
 	"no known peers, aborting election",
 	"heartbeat timeout reached, not part of a stable configuration or a non-voter, not triggering a leader election",
@@ -52,8 +52,8 @@ var routine = []string{
 	"failed to start pipeline replication to",
 	"failed to decode incoming command", // the connection broke
 	"failed to flush response",
-	"appendEntries rejected, sending older logs", // to who is behind
-	"failed to get previous log",                 // of who is behind, see nudges
+	"appendEntries rejected, sending older logs", // to a lagging follower
+	"failed to get previous log",                 // on a lagging follower; see nudges
 	"previous log term mis-match",
 	"clearing log suffix",
 	"skipping application of old log",
@@ -66,7 +66,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	}
 	at := zapcore.WarnLevel
 	switch {
-	case slices.Contains(routine, msg), msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound): // who is new gets a snapshot
+	case slices.Contains(routine, msg), msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound): // a snapshot is sent instead
 		at = zapcore.DebugLevel
 	case level >= hclog.Error:
 		at = zapcore.ErrorLevel
@@ -148,22 +148,21 @@ func (l *logger) Named(name string) hclog.Logger {
 	return &logger{l.Logger, l.to, l.name + "." + name, l.args, l.quiet}
 }
 
-// silence lets a message through once in a while: raft repeats several times a second, for every
-// server that it does not reach, that it does not reach it.
+// silence rate-limits log messages. Raft reports each unreachable server several times a second.
 type silence struct {
 	mu    sync.Mutex
 	since map[string]time.Time
-	count map[string]int // left out since then
+	count map[string]int // suppressed since then
 }
 
 const (
 	// silent is how long a message that was logged is not repeated.
 	silent = 10 * time.Second
-	// silences bounds how many messages are known apart.
+	// silences bounds the number of distinct messages tracked.
 	silences = 256
 )
 
-// pass tells whether a message is logged now, and how often it was not since the last time.
+// pass reports whether to log a message now, and how often it was suppressed since it was last logged.
 func (s *silence) pass(message string) (repeated int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

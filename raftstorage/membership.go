@@ -20,19 +20,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/wire"
 )
 
-// The spans of membership; tests shorten them.
+// memberTiming holds the membership durations that tests shorten.
 type memberTiming struct {
-	ask       time.Duration // one question to another server
-	joinFirst time.Duration // first pause of a server that is not let in; doubles
-	joinMost  time.Duration // the longest such pause
+	ask       time.Duration // timeout of one query to another server
+	joinFirst time.Duration // initial join backoff; doubles
+	joinMost  time.Duration // maximum join backoff
 	pulse     time.Duration // between two pulses
-	lead      time.Duration // between two looks of the leader at its servers
+	lead      time.Duration // between the leader's reconciliation passes
 	steady    time.Duration // of contact before a server is promoted
-	silent    time.Duration // after which the log says that a server does not answer
+	silent    time.Duration // before an unresponsive server is logged
 	change    time.Duration // a change of the configuration
-	autopilot time.Duration // between two looks for servers that are gone for good
-	deadVoter time.Duration // after which a voter that does not answer is removed
-	deadEdge  time.Duration // the same for servers that do not vote
+	autopilot time.Duration // between checks for dead servers
+	deadVoter time.Duration // before an unresponsive voter is removed
+	deadEdge  time.Duration // the same for non-voters
 }
 
 func defaultMemberTiming() memberTiming {
@@ -43,21 +43,21 @@ func defaultMemberTiming() memberTiming {
 	}
 }
 
-// host is what membership needs of the store: it touches nothing else of that.
+// host is the part of the store that membership uses.
 type host interface {
 	id() raft.ServerID
 	log() *zap.Logger
 	clusterConfig() *Cluster
-	running() *raftNode    // raft as it runs, or stopped for a moment; nil before it has ever been started
+	running() *raftNode    // may be stopped; nil before the first start
 	standsStill() string   // why raft does not run, or ""
-	storageFailure() error // what this node cannot read or write, or nil
+	storageFailure() error // the current storage error, or nil
 	yieldLocks(context.Context)
 
 	propose(context.Context, state.Command) (state.Outcome, error)
 	call(ctx context.Context, address, method string, in, out any) error
 	callLeader(ctx context.Context, method string, in, out any) error
 
-	later(job func())                   // what restarts raft, and so cannot be run by one of its goroutines
+	later(job func())                   // for jobs that restart raft and so cannot run in its goroutines
 	restart(between func() error) error // stops raft meanwhile
 	bootstrapAs(servers []raft.Server) error
 	dropCluster(joining string) error
@@ -66,8 +66,8 @@ type host interface {
 	retire()                                       // ends raft for good, while the node goes on serving what it has
 }
 
-// membership is what a node knows about the members of its cluster, itself included, and what it does to
-// be one. It lives as long as the store.
+// membership tracks the members of the cluster, including this node, and handles joining and leaving. It lives as long
+// as the store.
 type membership struct {
 	host
 	db        *state.DB
@@ -77,22 +77,22 @@ type membership struct {
 	former    *form.Bootstrapper
 	contacts  *contacts
 	autopilot *autopilot
-	nonce     string // of this start of the process
-	level     int    // the newest format that this program understands
+	nonce     string // identifies this process
+	level     int    // the highest supported feature level
 	timing    memberTiming
 	finder    resolver
 
-	forming   atomic.Bool            // a cluster is about to begin here
-	joining   atomic.Pointer[string] // why nobody has admitted this node yet; "" when somebody has
+	forming   atomic.Bool            // a bootstrap is in progress
+	joining   atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
 	joinNow   chan struct{}          // wakes the loop that joins and sends the pulse
 	mu        sync.Mutex
-	extra     []string // of Node.Join
-	target    string   // the cluster that this node has asked to be let in, not kept on the disk
+	extra     []string // addresses from Node.Join
+	target    string   // the cluster that this node asked to join; not persisted
 	removed   bool
-	confirmed bool   // a leader has said that this server is a member, since it was started
-	replaced  string // why this process is not the member any more that it was, or ""
-	doubted   bool   // it was told that for the first time, see heard
-	told      string // what the leader says is wrong with this server
+	confirmed bool   // a leader has confirmed membership since this process started
+	replaced  string // why this process was superseded, or ""
+	doubted   bool   // the last response reported it as superseded; see heard
+	told      string // the problem that the leader reports for this server
 }
 
 func (s *store) newMembership() *membership {
@@ -107,12 +107,12 @@ func (s *store) newMembership() *membership {
 	return ms
 }
 
-// methods are the requests that members send each other about membership.
+// methods returns the membership RPC handlers.
 func (ms *membership) methods() map[string]method {
 	all := map[string]method{
 		"hello":     ms.serveHello,
-		methodPulse: ms.noting(ms.servePulse),
-		"join":      ms.noting(withJSON(ms.autopilot.serveJoin)),
+		methodPulse: ms.recordSource(ms.servePulse),
+		"join":      ms.recordSource(withJSON(ms.autopilot.serveJoin)),
 		"reach":     withJSON(ms.serveReach),
 		"remove":    withJSON(ms.autopilot.serveRemove),
 		"removed":   ms.serveRemoved,
@@ -124,10 +124,10 @@ func (ms *membership) methods() map[string]method {
 	return all
 }
 
-// forAll tells methods that servers of other clusters may call: those that find out about that.
+// forAll reports whether servers of other clusters may call a method, which is how they discover the mismatch.
 func forAll(name string) bool { return name == "hello" || name == methodPulse || name == "join" }
 
-// raftNow is raft as it runs, or stopped for a moment; nil before it has ever been started.
+// raftNow returns the current raft instance, which may be stopped, or nil before the first start.
 func (ms *membership) raftNow() *raft.Raft {
 	if m := ms.running(); m != nil {
 		return m.raft
@@ -151,7 +151,7 @@ func (ms *membership) advertised() string {
 	return ""
 }
 
-// leads tells whether this server leads and knows all that was agreed on before.
+// leads reports whether this server is the leader and has applied all entries of earlier terms.
 func (ms *membership) leads() bool {
 	m := ms.running()
 	if m == nil || m.raft == nil {
@@ -164,19 +164,19 @@ func (ms *membership) leads() bool {
 func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
-	default: // it is awake
+	default: // a wakeup is already pending
 	}
 }
 
-// memberRecord is what the cluster remembers of a server. It changes when the server does, never
-// by time.
+// memberRecord is the replicated record of a server. It is written only when the server's details change, never
+// periodically.
 type memberRecord struct {
 	Name    string     `json:"name"`
 	Address string     `json:"address"`
-	Role    MemberRole `json:"role"` // Voter or Edge: what it wants to be
+	Role    MemberRole `json:"role"` // Voter or Edge, as configured
 	Version string     `json:"version,omitempty"`
 	Level   int        `json:"level"`
-	// Nonce is that of the process that is this member; those in Before were.
+	// Nonce identifies the member's current process, and Before its earlier ones.
 	Nonce  string   `json:"nonce"`
 	Before []string `json:"before,omitempty"`
 }
@@ -186,7 +186,7 @@ const noncesKept = 32
 
 func memberKey(id string) resource.Key { return resource.Key{Kind: state.Member, Name: id} }
 
-// records reads what the cluster remembers of its servers, by id, with versions.
+// records returns the member records and their versions, by server ID.
 func (ms *membership) records() (map[string]memberRecord, map[string]uint64, error) {
 	found, versions := map[string]memberRecord{}, map[string]uint64{}
 	err := ms.db.View(func(r *state.Reader) error {
@@ -213,7 +213,7 @@ func findServer(servers []raft.Server, id string) (raft.Server, bool) {
 	return servers[i], true
 }
 
-// whereIs is the address of a server: where it said last that it is, or that of the configuration.
+// whereIs returns the address that a server last reported, or else its address in the configuration.
 func (ms *membership) whereIs(server raft.Server) string {
 	return string(ms.addresses.Of(server.ID, server.Address))
 }

@@ -6,9 +6,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// metForeign is told when a server behind the join list is in another cluster. A server that holds
-// nothing but what every new one has drops that and joins; of two such servers, the one whose
-// cluster has the higher id.
+// metForeign handles a server from the join list that is in another cluster. If this server has no user data, it
+// discards its own cluster and joins that one. If both are empty, the one with the higher cluster ID gives way.
 func (ms *membership) metForeign(g nodeInfo) {
 	c, servers := ms.clusterConfig(), ms.servers()
 	if c == nil || len(c.Join) == 0 || len(servers) != 1 || !g.Member || g.Cluster == "" || ms.db.ClusterID() == "" {
@@ -28,8 +27,8 @@ func (ms *membership) metForeign(g nodeInfo) {
 	})
 }
 
-// cannotJoin makes known, in the list of members and once in the log, why this server does not
-// join the cluster that it is told to join. It goes on with its own.
+// cannotJoin reports, in the member list and once in the log, why this server cannot join the cluster in its join list.
+// It keeps running its own.
 func (ms *membership) cannotJoin(err error) {
 	var before string
 	ms.contacts.edit(string(ms.id()), func(c *contact) { before, c.problem = c.problem, err.Error() })
@@ -38,7 +37,7 @@ func (ms *membership) cannotJoin(err error) {
 	}
 }
 
-// mayDrop refuses to forget anything that somebody has made.
+// mayDrop returns an error if this server's cluster has other members or user data.
 func (ms *membership) mayDrop(g nodeInfo) error {
 	own := ms.db.ClusterID()
 	switch {
@@ -54,18 +53,18 @@ func (ms *membership) mayDrop(g nodeInfo) error {
 	return nil
 }
 
-// dropOwn forgets the cluster that this server began alone, and nobody has used, so that it can join
-// that of g. It may be interrupted at any point: the next start goes on, see [store.finishDrop].
+// dropOwn discards this server's unused one-node cluster so that it can join g's. If it is interrupted, the next start
+// resumes it; see [store.finishDrop].
 func (ms *membership) dropOwn(g nodeInfo) error {
 	if len(ms.servers()) == 0 {
-		return nil // it was done meanwhile
+		return nil // already dropped
 	}
 	if err := ms.mayDrop(g); err != nil {
 		return err
 	}
 	ms.log().Info("this server has no data; joining another cluster", zap.String("before", ms.db.ClusterID()), zap.String("cluster", g.Cluster))
 	return ms.restart(func() error {
-		if err := ms.mayDrop(g); err != nil { // the last change was a moment ago
+		if err := ms.mayDrop(g); err != nil { // a write may have arrived before raft stopped
 			return err
 		}
 		return ms.dropCluster(g.Cluster)

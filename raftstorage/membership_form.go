@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// formHost is this server as one that forms a cluster with others.
+// formHost adapts membership to [form.Host].
 type formHost struct{ ms *membership }
 
 var _ form.Host = formHost{}
@@ -36,8 +36,8 @@ func (h formHost) Call(ctx context.Context, address, method string, in, out any)
 	return h.ms.call(ctx, address, method, in, out)
 }
 
-// Begin implements [form.Host]. Restarting raft ends who called us, and must not wait for it. If it fails the
-// next round tries again.
+// Begin implements [form.Host]. It restarts raft in the background, because the restart waits for the calling
+// goroutine. After a failure the next round retries.
 func (h formHost) Begin(p form.Proposal) error {
 	ms := h.ms
 	var servers []raft.Server
@@ -53,7 +53,7 @@ func (h formHost) Begin(p form.Proposal) error {
 	ms.log().Info("bootstrapping a new cluster", zap.String("cluster", p.Cluster), zap.Int("servers", len(servers)))
 	ms.later(func() {
 		defer ms.forming.Store(false)
-		// It can have been given up meanwhile, and then it never begins.
+		// The proposal may have been withdrawn meanwhile; then Begin fails.
 		err := ms.restart(func() error {
 			return ms.pledge.Begin(p.Cluster, func() error { return ms.bootstrapAs(servers) })
 		})
@@ -64,7 +64,7 @@ func (h formHost) Begin(p form.Proposal) error {
 	return nil
 }
 
-// serveForming answers a server that forms a cluster.
+// serveForming returns the handler for a bootstrap RPC.
 func (ms *membership) serveForming(name string) method {
 	return withJSON(func(_ context.Context, from peer.Identity, p form.Proposal) (any, error) {
 		return ms.former.Answer(name, from.ServerID, p)

@@ -12,17 +12,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// nodeInfo is what a server says of itself to whoever may ask.
+// nodeInfo is the status that a server reports to its peers.
 type nodeInfo struct {
 	ID      string `json:"id"`
 	Name    string `json:"name,omitempty"`
 	Address string `json:"address"`
 	// Cluster is the id of its cluster, or of the one that it is bound to; "" if it has none.
 	Cluster string `json:"cluster,omitempty"`
-	// Member is whether it is in a cluster, and Servers how large that is.
+	// Member is true if it is in a cluster, and Servers is that cluster's size.
 	Member  bool `json:"member,omitempty"`
 	Servers int  `json:"servers,omitempty"`
-	// Untouched is whether nobody has changed anything there since it was new.
+	// Untouched is true if its store has no user data.
 	Untouched     bool              `json:"untouched,omitempty"`
 	Expect        int               `json:"expect,omitempty"`
 	Edge          bool              `json:"edge,omitempty"`
@@ -30,18 +30,18 @@ type nodeInfo struct {
 	LeaderAddress string            `json:"leader_address,omitempty"`
 	Version       string            `json:"version,omitempty"`
 	Level         int               `json:"level"`
-	Nonce         string            `json:"nonce,omitempty"` // of the process that answers
+	Nonce         string            `json:"nonce,omitempty"` // of the reporting process
 	Last          uint64            `json:"last"`
 	Applied       uint64            `json:"applied"`
 	Hash          string            `json:"hash"`
-	Contact       int64             `json:"contact"` // milliseconds since it heard of the leader; -1: never
+	Contact       int64             `json:"contact"` // milliseconds since it heard from the leader; -1: never
 	Storage       string            `json:"storage,omitempty"`
 	Replaced      string            `json:"replaced,omitempty"`
 	Removed       bool              `json:"removed,omitempty"`
-	Problems      map[string]string `json:"problems,omitempty"` // of the servers, if it leads
+	Problems      map[string]string `json:"problems,omitempty"` // by server ID; set only by the leader
 }
 
-// serveHello answers who this server is and how it does.
+// serveHello returns this server's identity and status.
 func (ms *membership) serveHello(_ context.Context, _ peer.Identity, _ *http.Request) (any, error) {
 	return ms.nodeInfo(), nil
 }
@@ -86,7 +86,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	return g
 }
 
-// ask asks a server who it is.
+// ask fetches the nodeInfo of the server at address.
 func (ms *membership) ask(ctx context.Context, address string) (nodeInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.ask)
 	defer cancel()
@@ -102,7 +102,7 @@ func (ms *membership) ask(ctx context.Context, address string) (nodeInfo, error)
 	return g, err
 }
 
-// askAll asks several servers at once who they are.
+// askAll calls ask for all addresses concurrently.
 func (ms *membership) askAll(ctx context.Context, addresses []string) ([]nodeInfo, []error) {
 	infos, errs := make([]nodeInfo, len(addresses)), make([]error, len(addresses))
 	var wg sync.WaitGroup
@@ -123,8 +123,7 @@ func (ms *membership) boundTo() string {
 	return ms.target
 }
 
-// untouched tells whether nothing was changed here since the store was new: what it holds can be
-// dropped without asking anybody.
+// untouched reports whether the store has no other members and no user data, so that it can be discarded safely.
 func (ms *membership) untouched() bool {
 	servers := ms.servers()
 	if len(servers) > 1 || len(servers) == 1 && servers[0].ID != ms.id() {

@@ -17,8 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// belong keeps this server in its cluster until ctx ends: without one it asks to be let in, for
-// ever; with one it sends its pulse.
+// belong maintains this server's membership until ctx is done: it retries joining until it is in a cluster, and then
+// sends pulses.
 func (ms *membership) belong(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -30,7 +30,7 @@ func (ms *membership) belong(ctx context.Context) {
 			return
 		case <-ms.joinNow:
 			pause = ms.timing.joinFirst
-		case <-changed: // a new leader does not know yet whether we reach it
+		case <-changed: // a new leader does not know yet that we can reach it
 		case <-timer.C:
 		}
 		var next time.Duration
@@ -38,18 +38,18 @@ func (ms *membership) belong(ctx context.Context) {
 		switch {
 		case ms.isReplaced():
 			return
-		case leader.known() && (len(ms.servers()) == 0 || ms.db.ClusterID() == ""): // which is about to send both
+		case leader.known() && (len(ms.servers()) == 0 || ms.db.ClusterID() == ""): // the leader is about to send both
 			next = 10 * time.Millisecond
 		case len(ms.servers()) == 0:
 			why := ms.seek(ctx)
 			ms.joining.Store(&why)
-			next = pause + rand.N(pause/2+1) //nolint:gosec // so that servers do not all ask at once
+			next = pause + rand.N(pause/2+1) //nolint:gosec // jitter
 			pause = min(2*pause, ms.timing.joinMost)
 		default:
 			ms.arrived()
 			ms.pulse(ctx)
 			pause, next = ms.timing.joinFirst, ms.timing.pulse
-			next += rand.N(next/10 + 1) //nolint:gosec // as above
+			next += rand.N(next/10 + 1) //nolint:gosec // jitter
 		}
 		timer.Reset(next)
 	}
@@ -61,7 +61,7 @@ func (ms *membership) isReplaced() bool {
 	return ms.replaced != ""
 }
 
-// arrived forgets what bound this server to a cluster that it is in now.
+// arrived clears the join status and the pledge once this server is in its cluster.
 func (ms *membership) arrived() {
 	ms.joining.Store(new(string))
 	if ms.db.ClusterID() == "" || ms.pledge.Promises().Recovering != "" {
@@ -72,8 +72,7 @@ func (ms *membership) arrived() {
 	}
 }
 
-// seek tries once to be let into a cluster, or to form one. It says why that was in vain, or ""
-// if it was not.
+// seek makes one attempt to join or bootstrap a cluster. It returns why this node is not a member yet, or "".
 func (ms *membership) seek(ctx context.Context) string {
 	c := ms.clusterConfig()
 	if c == nil {
@@ -90,7 +89,7 @@ func (ms *membership) seek(ctx context.Context) string {
 		problems = append(problems, strings.Split(err.Error(), "\n")...)
 	}
 	var waiting []form.Server
-	var exists string // a cluster that others are in: a second one must not begin beside it
+	var exists string // an existing cluster, which rules out bootstrapping another
 	for i, g := range infos {
 		if errs[i] == nil && g.Member && g.ID != string(ms.id()) {
 			exists = cmp.Or(exists, g.Cluster, g.ID)
@@ -137,9 +136,8 @@ func (ms *membership) seek(ctx context.Context) string {
 	return strings.Join(problems, "; ")
 }
 
-// countListed is how many servers the join list has, this one included, as far as it can tell: an
-// address that does not answer is a server if the list has it as it is; one that was looked up is
-// perhaps another one's.
+// countListed estimates the number of servers in the join list, including this one. An unresponsive address counts only
+// if it is listed literally; one from DNS may be another address of a server that is already counted.
 func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeInfo, errs []error) int {
 	servers := map[string]bool{string(ms.id()): true}
 	for i, address := range addresses {
@@ -154,7 +152,7 @@ func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeIn
 	return len(servers)
 }
 
-// unaddressed is an error without the address of the peer, where that is said already.
+// unaddressed strips the peer's address from err, for messages that already name it.
 func unaddressed(err error) error {
 	if gone, ok := errors.AsType[*peer.Error](err); ok {
 		return gone.Err
@@ -162,8 +160,8 @@ func unaddressed(err error) error {
 	return err
 }
 
-// askIn asks the leader of the cluster of g to let this server in. That it is us who call the
-// leader shows that we can.
+// askIn sends a join request to the leader of g's cluster. Calling the leader directly proves that this server can
+// reach it.
 func (ms *membership) askIn(ctx context.Context, g nodeInfo) error {
 	c := ms.clusterConfig()
 	if g.LeaderAddress == "" {
@@ -177,12 +175,12 @@ func (ms *membership) askIn(ctx context.Context, g nodeInfo) error {
 		return fmt.Errorf("it is in cluster %s, and this server has committed to cluster %s", g.Cluster, v.Cluster())
 	}
 	if c.Expect == 0 && v.Joining != "" && v.Joining != g.Cluster {
-		if err := ms.pledge.Refused(v.Joining); err != nil { // it is told to join another one now
+		if err := ms.pledge.Refused(v.Joining); err != nil { // the join list now points to another cluster
 			return err
 		}
 	}
 	if c.Expect > 0 {
-		// From here on this server forms no other cluster, whatever happens to it.
+		// From here on this server forms no other cluster, even after a restart.
 		if err := ms.pledge.Join(g.Cluster); err != nil {
 			return err
 		}
@@ -206,7 +204,7 @@ func (ms *membership) askIn(ctx context.Context, g nodeInfo) error {
 	return err
 }
 
-// isRefusal tells errors by which a leader says no, so that nothing was done.
+// isRefusal reports whether the leader rejected the request, so that nothing changed.
 func isRefusal(err error) bool {
 	code := resource.CodeOf(err)
 	return code == resource.Conflict || code == resource.Unauthorized || code == resource.BadRequest
@@ -218,7 +216,7 @@ func (ms *membership) isRemoved() bool {
 	return ms.removed
 }
 
-// oneLine is a joined error as one sentence.
+// oneLine formats a joined error on one line.
 func oneLine(err error) string {
 	if err == nil {
 		return ""

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// joinAt joins at run time.
+// joinAt implements [Node.Join].
 func (ms *membership) joinAt(ctx context.Context, entries []string) error {
 	addresses, resolved := resolveJoin(ctx, ms.finder, entries)
 	infos, errs := ms.askAll(ctx, addresses)

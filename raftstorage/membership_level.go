@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// A change of what commands can say, or mean, gets a new level, see [state.FeatureLevel]. It is
-// proposed only once every member understands it, and from then on older ones are not let in.
+// Any change to the format or meaning of commands gets a new level; see [state.FeatureLevel]. Such commands are
+// proposed only once every member supports the level, and older servers cannot join from then on.
 
 func levelKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "level"} }
 
@@ -23,9 +23,9 @@ func putLevel(level int) (state.Op, error) {
 	return state.Op{Key: levelKey(), Data: data}, err
 }
 
-// usedLevel is the level that all members agreed on: what is above it must not be proposed.
+// usedLevel returns the cluster's feature level. Commands of a higher level must not be proposed.
 func (ms *membership) usedLevel() int {
-	level, _ := ms.readLevel() //nolint:errcheck // closed: nothing is proposed any more
+	level, _ := ms.readLevel() //nolint:errcheck // fails only after close
 	return level
 }
 
@@ -33,31 +33,31 @@ func (ms *membership) readLevel() (int, error) {
 	level := 1
 	err := ms.db.View(func(r *state.Reader) error {
 		if rec, ok, err := r.Get(levelKey()); err == nil && ok {
-			_ = json.Unmarshal(rec.Data, &level) // we wrote it; else it is 1
+			_ = json.Unmarshal(rec.Data, &level) // putLevel wrote it; defaults to 1
 		}
 		return nil
 	})
 	return max(level, 1), err
 }
 
-// requireLevel says why a command of a level cannot be proposed yet, see [state.Command.Level].
+// requireLevel returns an error if commands of this level cannot be proposed yet; see [state.Command.Level].
 func (ms *membership) requireLevel(level int) error {
 	if level <= 1 {
-		return nil // everybody does
+		return nil // every member supports level 1
 	}
 	used, err := ms.readLevel()
 	if err != nil {
 		return closedError()
 	}
 	if level > used {
-		return resource.Errorf(resource.Conflict, "not all members of the cluster support this kind of change yet: %s", ms.remedy(level))
+		return resource.Errorf(resource.Conflict, "not all members of the cluster support this kind of change yet: %s", ms.upgradeHint(level))
 	}
 	return nil
 }
 
-// remedy says what makes all members understand a level.
-func (ms *membership) remedy(level int) string {
-	records, _, _ := ms.records() // without them, all are to be started
+// upgradeHint lists the members that must be started or upgraded to reach level.
+func (ms *membership) upgradeHint(level int) string {
+	records, _, _ := ms.records() // on error, every server is listed as not started
 	var steps []string
 	for _, server := range ms.servers() {
 		switch record := records[string(server.ID)]; {
@@ -74,8 +74,8 @@ func (ms *membership) remedy(level int) string {
 	return strings.Join(steps, "; ")
 }
 
-// askLevel is the highest level that all servers of a new cluster understand; 0 if one has never answered. One that
-// has died since they formed the cluster keeps it from nothing.
+// askLevel returns the highest level that all servers of a new cluster support, or 0 if one has never responded. For a
+// server that has died since the bootstrap it uses the level last reported.
 func (ms *membership) askLevel(ctx context.Context) int {
 	servers := ms.servers()
 	infos, errs := ms.askMembers(ctx, servers)
@@ -90,8 +90,8 @@ func (ms *membership) askLevel(ctx context.Context) int {
 	return common
 }
 
-// awaitLevel is [membership.requireLevel] for a cluster whose level may be about to rise: that of a new one does so when
-// all members have said what they understand.
+// awaitLevel is like [membership.requireLevel] but waits if the level may be about to rise, as it does in a new cluster
+// once all members have reported theirs.
 func (ms *membership) awaitLevel(ctx context.Context, level int) error {
 	err := ms.requireLevel(level)
 	if err == nil || !ms.rising(level) {
@@ -99,15 +99,14 @@ func (ms *membership) awaitLevel(ctx context.Context, level int) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 	defer cancel()
-	_ = until(ctx, func() bool { // if time is up, err says what was waited for
+	_ = until(ctx, func() bool { // on timeout, err has the reason
 		err = ms.requireLevel(level)
 		return err == nil || !ms.rising(level)
 	})
 	return err
 }
 
-// rising tells whether a level is about to be used: one that all members understand, or that some have said
-// nothing of yet.
+// rising reports whether the cluster may soon reach level: all members support it, or some have not reported yet.
 func (ms *membership) rising(level int) bool {
 	records, _, err := ms.records()
 	if err != nil {
@@ -117,14 +116,14 @@ func (ms *membership) rising(level int) bool {
 	return common == 0 || common >= level
 }
 
-// understood tells whether all members understand a level now: one that was raised stays, also when a
-// member goes back to an older program.
+// understood reports whether all members currently support level. The cluster's level alone is not enough, because it
+// stays raised when a member is downgraded.
 func (ms *membership) understood(level int) bool {
 	records, _, err := ms.records()
 	return err == nil && ms.usedLevel() >= level && ms.commonLevel(ms.servers(), records) >= level
 }
 
-// commonLevel is the highest level that all servers understand; 0 if one has not said yet.
+// commonLevel returns the highest level that all servers support, or 0 if one has not reported yet.
 func (ms *membership) commonLevel(servers []raft.Server, records map[string]memberRecord) int {
 	common := ms.level
 	for _, server := range servers {

@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// roleIn is what a server of the configuration does.
 func roleIn(server raft.Server, record memberRecord) MemberRole {
 	switch {
 	case server.Suffrage == raft.Voter:
@@ -23,7 +22,7 @@ func roleIn(server raft.Server, record memberRecord) MemberRole {
 	return NonVoter
 }
 
-// askMembers asks all servers of the configuration; this one answers without the network.
+// askMembers queries servers concurrently. This server's own entry is filled in locally.
 func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]nodeInfo, []error) {
 	infos, errs := make([]nodeInfo, len(servers)), make([]error, len(servers))
 	var wg sync.WaitGroup
@@ -47,7 +46,7 @@ func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]
 	return infos, errs
 }
 
-// describe puts together what is known of a member.
+// describe builds a Member from a server's record and its query result.
 func describe(server raft.Server, record memberRecord, g nodeInfo, err error, leader nodeInfo) Member {
 	m := Member{
 		ID: string(server.ID), Name: record.Name, Version: record.Version, Level: record.Level,

@@ -9,8 +9,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// otherClusterError is why a member of this cluster does not count: it is in another cluster now,
-// because one of the two was recovered without the other.
+// otherClusterError reports a member that is now in another cluster, because one side was recovered without the other.
 type otherClusterError struct {
 	server, theirs, ours string
 }
@@ -20,7 +19,7 @@ func (e *otherClusterError) Error() string {
 	return fmt.Sprintf("server %s is in cluster %s now, and this node in cluster %s: one of the two was recovered without the other", e.server, e.theirs, e.ours)
 }
 
-// checkCluster tells whether a server that is asked is in another cluster than this one.
+// checkCluster returns an error if g is in another cluster.
 func (ms *membership) checkCluster(g nodeInfo) error {
 	ours := ms.db.ClusterID()
 	if g.Cluster == "" || ours == "" || g.Cluster == ours {
@@ -29,8 +28,7 @@ func (ms *membership) checkCluster(g nodeInfo) error {
 	return &otherClusterError{g.ID, g.Cluster, ours}
 }
 
-// noteCluster remembers in which cluster another server is, and says so once if it should be in
-// this one.
+// noteCluster records which cluster g is in, and logs once if it is a member of ours that is now in another.
 func (ms *membership) noteCluster(g nodeInfo) {
 	err := ms.checkCluster(g)
 	before, now := "", ""
@@ -43,11 +41,11 @@ func (ms *membership) noteCluster(g nodeInfo) {
 	}
 }
 
-// stranded says why this node has no leader, if that will not pass by itself, or is "".
+// stranded explains why this node has no leader if an operator must act, or returns "".
 func (ms *membership) stranded() string { return cmp.Or(ms.lonely(), ms.recovered(), ms.severed()) }
 
-// recovered says that the cluster was recovered without this node, as far as it has heard, or is "".
-// As long as there is a leader it is the other cluster that has too few members.
+// recovered lists the members known to have been recovered into another cluster without this node. It returns "" while
+// there is a leader, because then the other cluster is the minority.
 func (ms *membership) recovered() string {
 	if l, _ := ms.leading.get(); l.known() {
 		return ""

@@ -13,37 +13,37 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// The pulse of a member is what it says of itself, every 2 s. It goes to the leader, which decides by it: see
-// [contact]. While there is no leader it goes to all members, and behind the join list: so they find each other
-// even if every server has a new address and no change of the configuration can be agreed on.
+// A pulse is the nodeInfo that a member sends to the leader every 2 s; see [contact]. Without a leader it goes to all
+// members and the join list, so that servers find each other even if every address has changed and no configuration
+// change can be committed.
 
-// methodPulse is the name of the request. Members of level 1 send the same under it, with less in it and every
-// 30 s; a leader asks them for the rest.
+// methodPulse is the RPC name. Level 1 members send it every 30 s with fewer fields, and the leader queries them for
+// the rest.
 const methodPulse = "announce"
 
-// echo is the answer to a pulse.
+// echo is the response to a pulse.
 type echo struct {
 	nodeInfo
-	// Known is where the server that answers has heard of others, and how long ago.
+	// Known holds the responder's last known addresses of other servers.
 	Known map[string]whereabouts `json:"known,omitempty"`
-	// Decided is whether what follows is final: a leader says it.
+	// Decided is true if the following fields are authoritative.
 	Decided bool `json:"decided,omitempty"`
-	// Gone is whether the server that calls is not a member.
+	// Gone is true if the caller is not a member.
 	Gone bool `json:"gone,omitempty"`
-	// ReplacedBy says why the process that calls is not that member any more, or is "".
+	// ReplacedBy says why the calling process was superseded, or is "".
 	ReplacedBy string `json:"replaced_by,omitempty"`
-	// Compared is whether the leader could compare the states, and Diverged how they differ, or "".
+	// Compared is true if the leader could compare the states, and Diverged how they differ, or "".
 	Compared bool   `json:"compared,omitempty"`
 	Diverged string `json:"diverged,omitempty"`
 }
 
-// pulse tells the leader how this server is. Without one, or while this server is its only member, it tells
-// everybody; those who are only heard of in the answers are told as well.
+// pulse sends this server's status to the leader. If there is none, or this server is the only member, it sends to all
+// known addresses, including those learned from the responses.
 func (ms *membership) pulse(ctx context.Context) {
 	l, _ := ms.leading.get()
 	switch {
 	case l.self && len(ms.servers()) > 1:
-		return // the others call
+		return // the followers call us
 	case l.known() && !l.self:
 		ms.tell(ctx, []string{string(ms.addresses.Of(l.id, raft.ServerAddress(l.address)))})
 		return
@@ -51,7 +51,7 @@ func (ms *membership) pulse(ctx context.Context) {
 	told := []string{"", ms.advertised(), string(localAddress)}
 	var listed []string
 	if c := ms.clusterConfig(); c != nil {
-		listed, _ = resolveJoin(ctx, ms.finder, c.Join) // those that are found are enough
+		listed, _ = resolveJoin(ctx, ms.finder, c.Join) // partial results are enough
 	}
 	for range 3 {
 		addresses := slices.DeleteFunc(ms.places(listed), func(a string) bool { return slices.Contains(told, a) })
@@ -63,7 +63,7 @@ func (ms *membership) pulse(ctx context.Context) {
 	}
 }
 
-// places are all addresses at which members may be, each once.
+// places returns every address at which a member may be, without duplicates.
 func (ms *membership) places(listed []string) []string {
 	addresses := slices.Clone(listed)
 	for _, server := range ms.servers() {
@@ -71,7 +71,7 @@ func (ms *membership) places(listed []string) []string {
 			addresses = append(addresses, ms.whereIs(server), string(server.Address))
 		}
 	}
-	records, _, _ := ms.records() // without them there are fewer places to look
+	records, _, _ := ms.records() // on error there are just fewer addresses
 	for id, r := range records {
 		if id != string(ms.id()) {
 			addresses = append(addresses, r.Address)
@@ -103,7 +103,7 @@ func (ms *membership) tell(ctx context.Context, addresses []string) {
 	}
 }
 
-// heard takes the answer to a pulse in.
+// heard processes the response to a pulse.
 func (ms *membership) heard(ctx context.Context, a echo) {
 	if a.ID == "" {
 		return
@@ -136,7 +136,7 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 		ms.comeBack(a.nodeInfo)
 	case a.Gone && !wasRemoved:
 		ms.log().Warn("this server was removed from its cluster; serving its last known state", zap.String("cluster", a.Cluster))
-	case first: // a leader of the first release is wrong now and then, and right when it is asked again
+	case first: // confirm first: a leader of the first release sometimes reports this wrongly
 		wake(ms.joinNow)
 	case a.ReplacedBy != "":
 		ms.supersede(a.ReplacedBy)
@@ -145,7 +145,7 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	}
 }
 
-// comeBack has the leader let this server in again, which left its cluster when it ended the last time.
+// comeBack rejoins the cluster that this server left at its last shutdown.
 func (ms *membership) comeBack(leader nodeInfo) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*ms.timing.change)
 	defer cancel()
@@ -156,7 +156,7 @@ func (ms *membership) comeBack(leader nodeInfo) {
 	wake(ms.joinNow)
 }
 
-// supersede ends the part of this node that talks to others: another process is this member now.
+// supersede stops raft and the port for good, because another process is now this member.
 func (ms *membership) supersede(why string) {
 	ms.mu.Lock()
 	first := ms.replaced == ""
@@ -168,7 +168,7 @@ func (ms *membership) supersede(why string) {
 	}
 }
 
-// servePulse takes the pulse of another server in. The leader makes it known to all, if it is news.
+// servePulse handles another server's pulse. The leader replicates any changes in it.
 func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 	var g nodeInfo
 	if err := decode(r, &g); err != nil {
@@ -179,7 +179,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	}
 	answer := echo{nodeInfo: ms.nodeInfo()}
 	if theirs := r.Header.Get(headerCluster); theirs == "" || theirs != ms.db.ClusterID() {
-		return answer, nil // it finds out that this is another cluster
+		return answer, nil // the response shows that the clusters differ
 	}
 	answer.Known = ms.contacts.whereabouts()
 	records, _, err := ms.records()

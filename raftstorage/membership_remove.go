@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// removal asks the leader to take a server out.
+// removal is the body of a remove or transfer request.
 type removal struct {
 	ID    string `json:"id"`
 	Force bool   `json:"force,omitempty"`
@@ -28,13 +28,13 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 	return ms.callLeader(ctx, "remove", removal{id, force}, nil)
 }
 
-// serveRemoved has this server find out what became of it.
+// serveRemoved triggers a pulse, from which this server learns of its removal.
 func (ms *membership) serveRemoved(context.Context, peer.Identity, *http.Request) (any, error) {
 	wake(ms.joinNow)
 	return struct{}{}, nil
 }
 
-// outside says why this server is no member any more and so changes nothing, or nil.
+// outside returns an error if this server was removed or superseded and so is read-only.
 func (ms *membership) outside() error {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
@@ -96,7 +96,7 @@ func (ms *membership) leave(ctx context.Context) error {
 	}
 	ms.yieldLocks(ctx)
 	ms.mu.Lock()
-	ms.confirmed = true // being told that it is gone is no reason to come back
+	ms.confirmed = true // so that heard does not rejoin
 	ms.mu.Unlock()
 	if err := ms.remove(ctx, string(ms.id()), false); err != nil && resource.CodeOf(err) != resource.NotFound {
 		return err
@@ -108,7 +108,7 @@ func (ms *membership) leave(ctx context.Context) error {
 	return nil
 }
 
-// leaveOnExit takes this server out of its cluster when it ends, if the configuration says so.
+// leaveOnExit leaves the cluster on shutdown if LeaveOnExit is set.
 func (ms *membership) leaveOnExit() {
 	c := ms.clusterConfig()
 	if c == nil || !c.LeaveOnExit || len(ms.servers()) < 2 {

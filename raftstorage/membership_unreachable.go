@@ -13,14 +13,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// A member that does not count although it is there is not lost, and must not be taken for lost: to
-// remove it, or to recover the cluster without it, would destroy what a line of configuration mends.
+// A member that is running but unreachable must not be mistaken for lost. Removing it, or recovering the cluster
+// without it, would be destructive where a configuration fix is enough.
 
-// callsFrom is how the reason begins of a member that calls others and cannot be called.
+// callsFrom is the prefix of the problem of a member that can dial out but cannot be dialed.
 const callsFrom = "it calls from "
 
-// apart says why a server that could not be asked is there all the same, or "". From is where it
-// has called from since it does not answer, or "".
+// apart explains why a server whose query failed with err is known to be running, or returns "". from is the host that
+// it has called from since it stopped responding, if any.
 func apart(err error, from, address string) string {
 	if why := peer.Refusal(err); why != "" {
 		return why
@@ -31,8 +31,8 @@ func apart(err error, from, address string) string {
 	return fmt.Sprintf(callsFrom+"%s, but cannot be reached at %s (%v): open the port there, or set advertise", from, address, unaddressed(err))
 }
 
-// noting remembers where the callers of a method call from.
-func (ms *membership) noting(run method) method {
+// recordSource wraps run to record the source host of calling members.
+func (ms *membership) recordSource(run method) method {
 	return func(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 		_, member := findServer(ms.servers(), from.ServerID)
 		if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil && member {
@@ -42,7 +42,7 @@ func (ms *membership) noting(run method) method {
 	}
 }
 
-// noteRefusal remembers of the members at an address whether they and this node accept each other.
+// noteRefusal records whether the members at address and this node reject each other's credentials.
 func (ms *membership) noteRefusal(address string, err error) {
 	for _, server := range ms.servers() {
 		if ms.whereIs(server) == address {
@@ -51,7 +51,7 @@ func (ms *membership) noteRefusal(address string, err error) {
 	}
 }
 
-// noteTold remembers what a leader says is wrong with this server.
+// noteTold records the problem that the leader reports for this server.
 func (ms *membership) noteTold(g nodeInfo) {
 	if g.ID != g.Leader {
 		return
@@ -61,7 +61,7 @@ func (ms *membership) noteTold(g nodeInfo) {
 	ms.told = g.Problems[string(ms.id())]
 }
 
-// severed says why this node hears of no leader although others are there, or "".
+// severed explains why this node has no leader although peers are running, or returns "".
 func (ms *membership) severed() string {
 	if l, _ := ms.leading.get(); l.known() {
 		return ""
@@ -81,7 +81,7 @@ func (ms *membership) severed() string {
 	return strings.Join(found, "; ")
 }
 
-// lonely says why this node knows no leader, if that will not pass by itself; otherwise "".
+// lonely explains why this node takes no part in a cluster, or returns "".
 func (ms *membership) lonely() string {
 	if ms.running() == nil {
 		return ""
@@ -101,7 +101,7 @@ func (ms *membership) lonely() string {
 	return ""
 }
 
-// waiting is why this node has not joined, with what the leader says is wrong.
+// waiting is like lonely but adds the problem that the leader reports.
 func (ms *membership) waiting() string {
 	why := ms.lonely()
 	ms.mu.Lock()
@@ -112,14 +112,14 @@ func (ms *membership) waiting() string {
 	return why + "; the leader says: " + ms.told
 }
 
-// unmoved tells a pulse of a process that the cluster does not know yet, of a member that
-// it has: whether that may take the member's place is for the leader to say.
+// unmoved reports whether g comes from an unknown process of a known member while there is a leader. Only the leader
+// decides whether that process replaces the member.
 func (ms *membership) unmoved(record memberRecord, g nodeInfo) bool {
 	l, _ := ms.leading.get()
 	return l.known() && record.Nonce != "" && record.Nonce != g.Nonce
 }
 
-// calledFrom is where a server has called from since it does not answer this leader, or "".
+// calledFrom returns the host that a server has called from since it stopped responding to this leader, or "".
 func (c contact) calledFrom() string {
 	if !c.silent.IsZero() && c.called.After(c.silent) {
 		return c.from
@@ -127,7 +127,7 @@ func (c contact) calledFrom() string {
 	return ""
 }
 
-// apartFrom are the problems of servers of any role that are there and cannot be called.
+// apartFrom returns the problems of servers, of any role, that are running but unreachable.
 func apartFrom(servers []candidate, self raft.ServerID) map[string]string {
 	found := map[string]string{}
 	for _, c := range servers {

@@ -9,13 +9,12 @@ import (
 	"go.uber.org/zap"
 )
 
-// What happens to a cluster is in the log of its nodes in these words; raft's own are for debugging, see
-// [routine].
+// This file logs cluster events for operators. Raft's own messages about them are debug output; see [routine].
 
-// tellLeaders tells the log who leads, and when nobody has for so long that changes are refused.
+// tellLeaders logs leader changes, and warns when there has been no leader for so long that writes are rejected.
 func (m *raftNode) tellLeaders(ctx context.Context) {
 	var last leader
-	told := false // that there is none
+	told := false // the lack of a leader was logged
 	for {
 		now, changed := m.s.leading.get()
 		var late <-chan time.Time
@@ -46,7 +45,7 @@ func (m *raftNode) tellLeader(now leader) {
 	m.s.log().Info("another node is the cluster leader", m.s.membership.named(now.id, now.address)...)
 }
 
-// tellSilent tells the log which members do not answer this leader, and which do again. Errs has why.
+// tellSilent logs members that have become unreachable or reachable again. errs holds the query errors by ID.
 func (a *autopilot) tellSilent(servers []raft.Server, errs map[string]error) {
 	for _, server := range servers {
 		var silent, back bool
@@ -55,7 +54,7 @@ func (a *autopilot) tellSilent(servers []raft.Server, errs map[string]error) {
 			back = c.missed && c.silent.IsZero()
 			c.missed = (c.missed || silent) && !back
 		})
-		if !silent && !back { // which is so nearly always, and names are read from the store
+		if !silent && !back { // the common case; avoids reading names from the store
 			continue
 		}
 		fields := a.named(server.ID, a.whereIs(server))
@@ -67,9 +66,9 @@ func (a *autopilot) tellSilent(servers []raft.Server, errs map[string]error) {
 	}
 }
 
-// named are the fields of the log that tell people which server is meant.
+// named returns the log fields that identify a server.
 func (ms *membership) named(id raft.ServerID, address string) []zap.Field {
-	records, _, _ := ms.records() // without them the id is its name
+	records, _, _ := ms.records() // on error, fall back to the ID
 	return []zap.Field{
 		zap.String("node", cmp.Or(records[string(id)].Name, string(id))),
 		zap.String("id", string(id)), zap.String("address", address),

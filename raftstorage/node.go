@@ -25,7 +25,7 @@ type Node struct {
 	configuring sync.Mutex // held by Configure
 
 	mu      sync.Mutex // short
-	cluster *Cluster   // what the next Open uses
+	cluster *Cluster   // for the next Open
 	attempt *attempt   // an Open that is under way
 	store   *store     // set while open
 	closed  chan struct{}
@@ -45,10 +45,10 @@ func New(cfg Config) *Node {
 	return &Node{cfg: cfg, cluster: cfg.Cluster, closed: make(chan struct{})}
 }
 
-// Open opens the store, and creates it if it is new. It returns when the state can be read;
-// a new store can be written by then, one that exists perhaps a moment later. Open may be called
-// any number of times; one that failed can be tried again, and one whose ctx ended goes on in the
-// background for the next caller. Rebuilding a large state can take minutes; it gives up after ten.
+// Open opens the store, and creates it if it is new. It returns when the state can be read; a new store can be written
+// by then, one that exists perhaps a moment later. Open may be called any number of times; one that failed can be tried
+// again, and one whose ctx ended continues in the background for the next caller. Rebuilding a large state can take
+// minutes; it gives up after ten.
 //
 // The error names the other process if one has the directory open. After Close it is [ErrClosed].
 func (n *Node) Open(ctx context.Context) error {
@@ -101,7 +101,7 @@ func (n *Node) open(a *attempt) {
 	close(a.done)
 }
 
-// current is the open store, or an error with a code that says why there is none.
+// current returns the open store, or a no_leader error.
 func (n *Node) current() (*store, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -137,9 +137,8 @@ func (n *Node) Snapshot() error {
 	return s.raftNode.Load().snapshot()
 }
 
-// StepDown gives leadership to another member, if this node leads and there is one. It takes 3 s at
-// most. Whoever is going to call Close some time later calls it first, so that nobody waits for an
-// election.
+// StepDown transfers leadership to another voter, if this node leads and there is one. It takes at most 3 s. Call it
+// early in a shutdown, so that the cluster need not wait for an election.
 func (n *Node) StepDown(ctx context.Context) error {
 	s, err := n.current()
 	if err != nil {
@@ -148,9 +147,9 @@ func (n *Node) StepDown(ctx context.Context) error {
 	return s.stepDown(ctx)
 }
 
-// Close ends the use of the store: no new proposals, running ones are waited for up to 2 s, another
-// member gets to lead, then raft stops and the files are synced and closed. It may be called any number of times, and
-// before Open. When ctx ends first its cause is returned and closing goes on.
+// Close rejects new proposals, waits up to 2 s for running ones, transfers leadership, stops raft, and syncs and closes
+// the files. It may be called any number of times, and before Open. If ctx is done first, Close returns its cause and
+// closing continues in the background.
 func (n *Node) Close(ctx context.Context) error {
 	n.mu.Lock()
 	if !n.closing {

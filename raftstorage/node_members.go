@@ -10,11 +10,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// memberWait is how long a list of the members waits for their answers.
+// memberWait is how long Members waits for responses.
 const memberWait = time.Second
 
-// Members lists the servers of the cluster, by id. Each is asked how it is, for up to a second;
-// one that does not answer is in the list with what the others know of it.
+// Members lists the cluster's servers, sorted by ID. It queries each for up to a second; one that does not respond is
+// listed with its recorded details.
 func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	s, err := n.current()
 	if err != nil {
@@ -56,16 +56,15 @@ func (n *Node) Roles() map[MemberRole]int {
 	if err != nil {
 		return count
 	}
-	records, _, _ := s.membership.records() // without them an edge is a spare
+	records, _, _ := s.membership.records() // on error, edges count as non-voters
 	for _, server := range s.membership.servers() {
 		count[roleIn(server, records[string(server.ID)])]++
 	}
 	return count
 }
 
-// Remove takes a member out of the cluster, by its id, or its name if no other has that. It
-// refuses with the code conflict if those who remain could not agree on anything, unless force is
-// set; even then a change needs most of the voters: if they are lost, see [Node.Recover].
+// Remove removes a member by ID or unique name. It fails with the code conflict if the remaining voters would lack
+// quorum, unless force is set. Even then the change itself needs a quorum; if that is lost, see [Node.Recover].
 func (n *Node) Remove(ctx context.Context, id string, force bool) error {
 	s, err := n.current()
 	if err != nil {
@@ -74,8 +73,8 @@ func (n *Node) Remove(ctx context.Context, id string, force bool) error {
 	return s.membership.remove(ctx, id, force)
 }
 
-// Leave takes this node out of its cluster. It goes on serving what it has, and changes nothing
-// any more. The only voter cannot leave: the error has the code conflict.
+// Leave removes this node from its cluster. It keeps serving its last state, read-only. The only voter cannot leave:
+// the error has the code conflict.
 func (n *Node) Leave(ctx context.Context) error {
 	s, err := n.current()
 	if err != nil {
@@ -84,7 +83,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	return s.membership.leave(ctx)
 }
 
-// Transfer makes another member the leader; to is its id or name, or "" for whoever is up to date.
+// Transfer transfers leadership to the member with the ID or name to, or to the most up-to-date one if to is "".
 func (n *Node) Transfer(ctx context.Context, to string) error {
 	s, err := n.current()
 	if err != nil {
@@ -98,10 +97,9 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 	return s.rpc.callLeader(ctx, "transfer", removal{ID: to}, nil)
 }
 
-// Join asks members of a cluster at these addresses, in the form of [Cluster.Join], to let this
-// node in, now and until one of them does. A node that holds anything but what a new one has is
-// refused: that would be lost. The error says what each address answered; trying goes on if it has
-// the code no_leader.
+// Join joins the cluster at addresses, which have the form of [Cluster.Join]. It fails on a node that has user data,
+// which would be lost. The error gives the result for each address; if its code is no_leader, the node keeps trying in
+// the background.
 func (n *Node) Join(ctx context.Context, addresses []string) error {
 	s, err := n.current()
 	if err != nil {

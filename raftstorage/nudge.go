@@ -9,22 +9,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/wire"
 )
 
-// A follower learns what is agreed on with the next message of the leader, which comes 20 to 40 ms
-// later when nothing else is written. Whoever has forwarded a command waits for that. So the leader
-// sends one more to the server that has: an AppendEntries without entries, behind the entry of the
-// command, exactly as raft itself sends them when it has nothing to send.
+// A follower learns the commit index from the leader's next message, which takes 20 to 40 ms in an idle cluster, and a
+// follower that forwarded a command waits for that. So the leader nudges it with an empty AppendEntries that follows
+// the command's entry, just like those that raft sends when idle.
 //
-// It is safe whenever it comes, in any order with raft's own: the entry is agreed on, the follower
-// looks whether it has it, and nothing in its log is changed.
+// This is safe in any order with raft's own messages: the entry is committed, the follower checks that it has it, and
+// its log is not changed.
 
-// nudges are the servers that wait for such a message.
+// nudges holds the pending nudges.
 type nudges struct {
 	mu      sync.Mutex
-	waiting map[raft.ServerID]uint64 // up to which entry
+	waiting map[raft.ServerID]uint64 // commit index to send
 	wake    chan struct{}
 }
 
-// add has a server told that everything up to index is agreed on.
+// add queues a nudge that tells a server that index is committed.
 func (n *nudges) add(id raft.ServerID, index uint64) {
 	n.mu.Lock()
 	if n.waiting == nil {
@@ -35,7 +34,7 @@ func (n *nudges) add(id raft.ServerID, index uint64) {
 	wake(n.wake)
 }
 
-// take gives what a server is to be told.
+// take removes and returns the pending nudges of servers that are not busy.
 func (n *nudges) take(busy map[raft.ServerID]bool) map[raft.ServerID]uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -49,7 +48,7 @@ func (n *nudges) take(busy map[raft.ServerID]bool) map[raft.ServerID]uint64 {
 	return taken
 }
 
-// nudge sends what waits, one message at a time to each server.
+// nudge sends pending nudges, one message at a time to each server.
 func (m *raftNode) nudge(ctx context.Context) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
@@ -76,8 +75,8 @@ func (m *raftNode) nudge(ctx context.Context) {
 	}
 }
 
-// sendNudge tells a server that the entry at index is agreed on, if this one leads. What becomes of it
-// does not matter: raft says the same a moment later.
+// sendNudge tells a server that index is committed, if this node leads. Errors are ignored, because raft sends the same
+// shortly after.
 func (m *raftNode) sendNudge(id raft.ServerID, index uint64) {
 	t, ok := m.transport.(*wire.Transport)
 	server, found := findServer(m.servers(), string(id))
@@ -85,8 +84,7 @@ func (m *raftNode) sendNudge(id raft.ServerID, index uint64) {
 	if !ok || !found || id == m.s.id() || m.logs.GetLog(index, &entry) != nil {
 		return
 	}
-	// The term is the one that this server leads: it was the same before and after it led, and
-	// terms do not come back.
+	// Terms only increase, so if the term is the same before and after the state check, this server led in that term.
 	term := m.raft.CurrentTerm()
 	if m.raft.State() != raft.Leader || m.raft.CurrentTerm() != term {
 		return

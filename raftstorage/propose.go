@@ -17,14 +17,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// Propose brings ops into the log as one command and returns when this node has applied it. All
-// of them happen, or none.
+// Propose appends ops to the log as one atomic command and returns once this node has applied it.
 //
-// The error is the one that applying gave (the same on every node; nothing was changed), or a
-// *[resource.Error] with one of these codes: no_leader (nothing was changed; no leader within
-// 5 s, or this node cannot write, or it is closed), overloaded (nothing was changed; too much in
-// flight), too_large, bad_request, outcome_unknown (the command may yet be applied: leadership
-// was lost, ctx ended or 10 s passed after it was on its way).
+// The error is either that of applying the command (the same on every node; nothing was changed) or a *[resource.Error]
+// with one of these codes: no_leader (nothing was changed; no leader within 5 s, or this node cannot write, or it is
+// closed), overloaded (nothing was changed; too much in flight), too_large, bad_request, outcome_unknown (the command
+// may still be applied: after it was sent, leadership was lost, ctx ended or 10 s passed).
 func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
 	s, err := n.current()
 	if err != nil {
@@ -51,7 +49,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 		}
 	}
 	if s.membership.usedLevel() < state.LevelTrials {
-		cmd.Origin = nil // there can be members without a history
+		cmd.Origin = nil // some members may not support history
 	}
 	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
 		return state.Outcome{}, err
@@ -77,8 +75,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	return outcome, err
 }
 
-// waitNamed waits for the first command of the cluster to be applied here: before it there is not
-// even a namespace that others could refer to.
+// waitNamed waits until the cluster's first command is applied here. Until then not even the default namespace exists.
 func (s *store) waitNamed(ctx context.Context) error {
 	if s.db.ClusterID() != "" {
 		return nil
@@ -94,7 +91,7 @@ func (s *store) waitNamed(ctx context.Context) error {
 	return nil
 }
 
-// writable says why this node takes no writes, or nil.
+// writable returns an error if this node cannot accept writes.
 func (s *store) writable() error {
 	if err := s.db.Halted(); err != nil {
 		return &resource.Error{Code: resource.NoLeader, Message: "this node is read-only: " + err.Error(), Err: err}
@@ -102,10 +99,10 @@ func (s *store) writable() error {
 	return cmp.Or(s.membership.outside(), s.storageFailure())
 }
 
-// submit tries until the command is applied, or time is up. Trying again after an unknown outcome
-// is safe: a command id is applied once.
+// submit retries until the command is applied or time runs out. Retrying after an unknown outcome is safe, because a
+// command ID is applied at most once.
 func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (state.Outcome, error) {
-	var doubt error // set when a try may have been applied
+	var doubt error // set when an attempt may have been applied
 	giveUp := func(err error) (state.Outcome, error) {
 		switch {
 		case doubt != nil:
@@ -127,10 +124,10 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		outcome, err := s.tryWith(ctx, l, cmd, data)
 		switch {
 		case err == nil && errors.Is(outcome.Err, state.ErrChunksMissing):
-			// Other large commands pushed parts of this one out.
+			// Other large commands evicted chunks of this one.
 			err = outcome.Err
 		case err == nil && doubt == nil && errors.Is(outcome.Err, state.ErrForgotten):
-			// It was not tried before, so nothing was changed: this node did not know how old it was.
+			// No earlier attempt can have been applied, so nothing was changed; this node is just too far behind.
 			return state.Outcome{}, &resource.Error{Code: resource.NoLeader, Message: "this node is too far behind to change anything; try again", Err: outcome.Err}
 		case err == nil && isLocal(outcome.Err):
 			return state.Outcome{}, unknownOutcome(outcome.Err)
@@ -142,26 +139,26 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			doubt = cmp.Or(s.storageFailure(), context.Cause(ctx))
 		case !neverApplied(err):
 			doubt = err
-			cancel()                              // whoever is in doubt waits for the next leader as long as the first time
-			waiting, cancel = s.whileHopeful(ctx) //nolint:fatcontext // it is of ctx, not of the one before
+			cancel()                              // after an unknown outcome, restart the wait for a leader
+			waiting, cancel = s.whileHopeful(ctx) //nolint:fatcontext // derived from ctx, not nested
 		}
 		if ctx.Err() != nil || s.stopped() {
 			return giveUp(err)
 		}
-		s.leading.other(ctx, l, pause) // not of waiting, which can be over while we are in doubt
+		s.leading.other(ctx, l, pause) // not waiting, which may have expired while the outcome is unknown
 		if doubt == nil && waiting.Err() != nil {
 			return giveUp(err)
 		}
 	}
 }
 
-// whileHopeful is ctx for as long as a leader is waited for.
+// whileHopeful bounds ctx by the time to wait for a leader.
 func (s *store) whileHopeful(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, s.cfg.timing.leaderWait, errors.New("none was elected in time"))
 }
 
-// tryWith proposes a command once, here or at another server that leads. After an error that is
-// not [neverApplied] it may have been applied.
+// tryWith proposes a command once, locally or through the leader. After an error that is not [neverApplied] it may have
+// been applied.
 func (s *store) tryWith(ctx context.Context, l leader, cmd *state.Command, data []byte) (state.Outcome, error) {
 	if l.self {
 		return s.raftNode.Load().try(ctx, state.Split(data))
@@ -180,13 +177,13 @@ func (s *store) tryWith(ctx context.Context, l leader, cmd *state.Command, data 
 	case !errors.As(err, &refused), refused.Code == resource.NoLeader, refused.Code == resource.Overloaded,
 		refused.Code == resource.OutcomeUnknown, refused.Code == resource.Internal:
 		return state.Outcome{}, err
-	default: // what applying it answered, or what is wrong with it
+	default: // an apply or validation error
 		return state.Outcome{Err: err}, nil
 	}
 	return s.outcome(ctx, cmd.After(answer.Counted), answer.Index)
 }
 
-// outcome waits until a command that was applied at index is applied here, and says what became of it.
+// outcome waits until the command at index is applied here and returns its result.
 func (s *store) outcome(ctx context.Context, cmd *state.Command, index uint64) (state.Outcome, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.visible, errors.New("timed out"))
 	defer cancel()
@@ -206,9 +203,8 @@ func (s *store) outcome(ctx context.Context, cmd *state.Command, index uint64) (
 	return outcome, nil
 }
 
-// servePropose proposes a command of another member, once: it tries again itself. The answer is the
-// entry that the command was applied at. Errors with the codes no_leader and overloaded mean that
-// nothing was done.
+// servePropose makes one attempt to propose a forwarded command; the sender retries. The response has the command's log
+// index. The codes no_leader and overloaded mean that nothing was done.
 func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 	data, err := io.ReadAll(io.LimitReader(r.Body, state.MaxCommandSize+maxMessage))
 	if err != nil {
@@ -225,7 +221,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	if err := s.writable(); err != nil {
 		return nil, err
 	}
-	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil { // it may be applied there, and not yet here
+	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil { // the sender may have the new level first
 		return nil, err
 	}
 	if err := s.counter.admit(len(data)); err != nil {
@@ -249,13 +245,13 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	return agreed{outcome.Index, cmd.Counted(outcome)}, nil
 }
 
-// neverApplied tells errors after which the command is certainly not in the log.
+// neverApplied reports whether err guarantees that the command is not in the log.
 func neverApplied(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) ||
 		errors.Is(err, raft.ErrLeadershipTransferInProgress) || undone(err) || resource.CodeOf(err) == resource.NoLeader
 }
 
-// isLocal tells errors of this node from the outcome that all nodes agree on.
+// isLocal reports whether err is a failure of this node rather than the command's deterministic result.
 func isLocal(err error) bool {
 	var halted *state.HaltError
 	var storage *state.StorageError
@@ -270,7 +266,7 @@ func unknownOutcome(err error) error {
 	}
 }
 
-// firstCommand names the cluster and makes what every cluster begins with.
+// firstCommand sets the cluster ID, the default namespace and the initial feature level.
 func (s *store) firstCommand(ctx context.Context) error {
 	op, err := state.Put(&resource.Namespace{Name: resource.DefaultNamespace, Tags: []string{"default"}}, state.Condition{})
 	if err != nil {

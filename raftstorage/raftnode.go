@@ -16,37 +16,37 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// raftNode is the part of an open store that can be restarted without closing any file: raft, what
-// it talks to others with, and the goroutines that belong to it.
+// raftNode is the part of an open store that can be restarted without closing any file: raft, its transport and their
+// goroutines.
 type raftNode struct {
 	s         *store
 	raft      *raft.Raft
-	guard     *disk.Guard
+	retrying  *disk.RetryingStore
 	logs      *disk.LogCache
 	nudges    nudges
 	transport raft.Transport
 	address   raft.ServerAddress // where others reach this node, or [localAddress]
-	port      *peer.Port         // nil: alone
+	port      *peer.Port         // nil if standalone
 	networked bool               // there is a port
 
 	ending  atomic.Bool
 	handing sync.RWMutex    // read-locked while something is handed to raft
-	ctx     context.Context // done when this member ends
+	ctx     context.Context // done when m is stopped
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	ended   chan struct{} // closed when nothing of this member runs any more
+	ended   chan struct{} // closed when raft and all goroutines have exited
 	endOnce sync.Once
 
 	ready        chan struct{} // closed when it has led and finished a barrier
 	readyOnce    sync.Once
 	led          atomic.Bool               // has led once, so that raft gets its usual timeouts
 	settled      atomic.Uint64             // the term that this node led and finished a barrier in
-	transferring atomic.Bool               // leadership is being given away
-	stuckSince   atomic.Pointer[time.Time] // since when raft refuses changes because of that; nil: it does not
-	restarting   atomic.Bool               // because of that
+	transferring atomic.Bool               // a leadership transfer is in progress
+	stuckSince   atomic.Pointer[time.Time] // when raft began to reject proposals because of a transfer, or nil
+	restarting   atomic.Bool               // a restart for a stuck transfer has begun
 }
 
-// startMember starts raft. With c nil it is in this process only.
+// startMember starts raft. If c is nil it uses an in-memory transport.
 func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	conf, err := s.configuration()
 	if err == nil {
@@ -60,17 +60,17 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	}
 	m := &raftNode{s: s, address: raft.ServerAddress(p.address), port: p.port, networked: c != nil, ready: make(chan struct{}), ended: make(chan struct{})}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.guard = s.newGuard(m.ctx.Done())
-	m.logs = disk.NewLogCache(m.guard)
+	m.retrying = s.newRetryingStore(m.ctx.Done())
+	m.logs = disk.NewLogCache(m.retrying)
 	m.nudges.wake = make(chan struct{}, 1)
 	if c == nil {
 		m.address = localAddress
 		_, inmem := raft.NewInmemTransport(localAddress)
-		m.transport = &loopback{inmem, m.guard.Start}
+		m.transport = &loopback{inmem, m.retrying.Start}
 	} else {
 		m.transport = wire.New(wire.Options{
 			Port: p.port.Raft(), Advertise: m.address, Addresses: &s.addresses, Self: s.id, Cluster: s.membership.boundTo, Foreign: s.refused,
-			Starting: m.guard.Start, Stalled: m.guard.Stalled, Link: s.cfg.link, Done: m.ctx.Done(), Logger: newLogger(s.cfg.Logger),
+			Starting: m.retrying.Start, Stalled: m.retrying.Stalled, Link: s.cfg.link, Done: m.ctx.Done(), Logger: newLogger(s.cfg.Logger),
 		})
 	}
 	defer func() {
@@ -82,7 +82,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	seen := make(chan raft.Observation, 16)
 	settings := m.settings(c, conf)
 	settings.NotifyCh = notify
-	r, err := newRaft(settings, &fsm{m}, m.logs, m.guard, s.snaps, m.transport)
+	r, err := newRaft(settings, &fsm{m}, m.logs, m.retrying, s.snaps, m.transport)
 	if err != nil {
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
@@ -108,8 +108,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	return m, nil
 }
 
-// duties are what only the leader does. Each is a loop that ends with its context, which is done
-// when this server does not lead any more.
+// duties returns the leader's background loops. Their context is done when leadership is lost.
 func (m *raftNode) duties() []func(ctx context.Context) {
 	if m.networked {
 		return []func(context.Context){m.s.membership.autopilot.lead, m.s.restorer.tidy, m.s.expire}
@@ -117,11 +116,11 @@ func (m *raftNode) duties() []func(ctx context.Context) {
 	return []func(context.Context){m.s.membership.autopilot.leadAlone, m.s.restorer.tidy, m.s.expire}
 }
 
-// loop runs f until this member ends; f must return when its context is done.
+// loop runs f until m is stopped; f must return when its context is done.
 func (m *raftNode) loop(f func(ctx context.Context)) { m.wg.Go(func() { f(m.ctx) }) }
 
-// settings are those of raft. A sole voter has nobody to wait for; one without a cluster is quicker
-// still, because nobody can ever join it.
+// settings returns the raft configuration. A sole voter gets shorter timeouts, and a standalone node shorter still,
+// because it has no peers.
 func (m *raftNode) settings(c *Cluster, servers raft.Configuration) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = m.s.id()
@@ -155,9 +154,8 @@ func newRaft(conf *raft.Config, f raft.FSM, logs raft.LogStore, stable raft.Stab
 	return raft.NewRaft(conf, f, logs, stable, snaps, trans)
 }
 
-// following is the leader that this server hears of. A candidate hears of none. Raft can name one all the same,
-// for as long as nobody is elected: the leader of before, if a heartbeat of it came just when this server was
-// given its place.
+// following returns the known leader, or none on a candidate. Raft itself can keep reporting the previous leader until
+// the election ends, if a heartbeat arrived just as leadership was transferred to this server.
 func (m *raftNode) following() (raft.ServerAddress, raft.ServerID) {
 	if m.raft.State() == raft.Candidate {
 		return "", ""
@@ -165,7 +163,7 @@ func (m *raftNode) following() (raft.ServerAddress, raft.ServerID) {
 	return m.raft.LeaderWithID()
 }
 
-// servers are those of the newest configuration.
+// servers returns the servers of the latest configuration.
 func (m *raftNode) servers() []raft.Server {
 	future := m.raft.GetConfiguration()
 	if future.Error() != nil {
@@ -174,7 +172,7 @@ func (m *raftNode) servers() []raft.Server {
 	return future.Configuration().Servers
 }
 
-// checkServers refuses a directory that is that of another server.
+// checkServers rejects a log that belongs to another server.
 func (m *raftNode) checkServers() error {
 	servers := m.servers()
 	if len(servers) == 1 && servers[0].ID != m.s.id() && !m.networked {
@@ -183,8 +181,8 @@ func (m *raftNode) checkServers() error {
 	return nil
 }
 
-// followLeadership drains the channel that raft blocks on when it is full: it only notes who leads,
-// and runs what a leader does for as long as this node does.
+// followLeadership publishes leader changes and runs the leader tasks while this node leads. It must keep draining
+// notify, because raft blocks when that is full.
 func (m *raftNode) followLeadership(notify <-chan bool, seen <-chan raft.Observation) {
 	var ruling sync.WaitGroup
 	resign := context.CancelFunc(func() {})
@@ -204,7 +202,7 @@ func (m *raftNode) followLeadership(notify <-chan bool, seen <-chan raft.Observa
 				wake(m.s.upkeep.wake)
 				var ctx context.Context
 				ctx, resign = context.WithCancel(m.ctx)
-				ruling.Go(func() { m.rule(ctx) })
+				ruling.Go(func() { m.runLeader(ctx) })
 			}
 			before = now
 		}
@@ -218,7 +216,7 @@ func (m *raftNode) followLeadership(notify <-chan bool, seen <-chan raft.Observa
 	}
 }
 
-// leader is who leads, as raft sees it.
+// leader returns the current leader according to raft.
 func (m *raftNode) leader() leader {
 	if m.raft.State() == raft.Leader {
 		return leader{self: true, id: m.s.id(), term: m.raft.CurrentTerm()}
@@ -242,19 +240,18 @@ func sleep(ctx context.Context, span time.Duration) bool {
 	}
 }
 
-// loopback is the transport of a sole voter.
+// loopback is the transport of a standalone node.
 type loopback struct {
 	*raft.InmemTransport
 	starting func()
 }
 
-// SetHeartbeatHandler implements raft.Transport. It is the last thing that raft does before its
-// goroutines start, in which it panics when its files fail.
+// SetHeartbeatHandler implements raft.Transport. Raft calls it just before it starts its goroutines, which panic on
+// storage errors, so retrying must begin here.
 func (t *loopback) SetHeartbeatHandler(handler func(raft.RPC)) {
 	t.InmemTransport.SetHeartbeatHandler(handler)
 	t.starting()
 }
 
-// localAddress is the address of a sole voter. Nothing listens there; a node that joins others
-// gets a real one.
+// localAddress is the address of a standalone node. Nothing listens there; a node that joins others gets a real one.
 const localAddress raft.ServerAddress = "local"

@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// finish has raft answer what it was handed. It is not waited for long: perhaps its disk hangs.
+// finish waits for raft to resolve pending futures, up to finishTime in case the disk hangs.
 func (m *raftNode) finish() {
 	if m.ending.Swap(true) {
-		return // it has ended before, and answers nothing any more
+		return // already stopped; raft resolves nothing more
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishTime)
 	defer cancel()
@@ -19,13 +19,13 @@ func (m *raftNode) finish() {
 		return
 	}
 	m.handing.Unlock()
-	if m.guard.Failed() != nil {
+	if m.retrying.Failed() != nil {
 		return
 	}
 	answered := make(chan struct{})
 	go func() {
 		defer close(answered)
-		_ = m.raft.Barrier(finishTime).Error() // it comes after everything else
+		_ = m.raft.Barrier(finishTime).Error() // ordered after all pending entries
 	}()
 	for {
 		select {
@@ -34,18 +34,17 @@ func (m *raftNode) finish() {
 		case <-ctx.Done():
 			return
 		case <-time.After(retryPause):
-			if m.guard.Failed() != nil {
+			if m.retrying.Failed() != nil {
 				return
 			}
 		}
 	}
 }
 
-// finishTime is how long a member that ends may take to answer, if its disk works. What it has not
-// answered by then it never does.
+// finishTime bounds finish. Futures that are still pending then are never resolved.
 const finishTime = 5 * time.Second
 
-// end stops raft and the goroutines of this member, for so long as that may take.
+// end stops raft and m's goroutines, waiting up to the shutdown timeout.
 func (m *raftNode) end() error {
 	if m.raft != nil {
 		m.finish()
@@ -57,7 +56,7 @@ func (m *raftNode) end() error {
 		if m.raft != nil {
 			stopped := m.raft.Shutdown()
 			if t, ok := m.transport.(raft.WithClose); ok {
-				err = t.Close() // ends what raft waits for
+				err = t.Close() // unblocks raft's network calls
 			}
 			err = errors.Join(err, stopped.Error())
 		} else if t, ok := m.transport.(raft.WithClose); ok {

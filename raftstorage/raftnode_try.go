@@ -19,7 +19,7 @@ func (m *raftNode) try(ctx context.Context, entries [][]byte) (state.Outcome, er
 	}
 	answered := make(chan answer, 1)
 	futures := make([]raft.ApplyFuture, len(entries))
-	deadline, _ := ctx.Deadline() // there is one: see propose
+	deadline, _ := ctx.Deadline() // always set; see propose
 	handed := m.asks(func() {
 		for i, e := range entries {
 			futures[i] = m.raft.Apply(e, max(time.Until(deadline), time.Millisecond))
@@ -49,8 +49,8 @@ func (m *raftNode) try(ctx context.Context, entries [][]byte) (state.Outcome, er
 	}
 }
 
-// stuck notes that raft refuses changes because it gives leadership away. It can go on to do so for
-// ever; then it is restarted.
+// stuck tracks how long raft has rejected proposals because of a leadership transfer. A transfer can hang forever, so
+// raft is restarted after three election timeouts.
 func (m *raftNode) stuck(err error) {
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		m.stuckSince.Store(nil)
@@ -67,11 +67,10 @@ func (m *raftNode) stuck(err error) {
 	}
 	if m.restarting.CompareAndSwap(false, true) {
 		m.s.log().Error("leadership transfer is stuck; restarting raft")
-		go m.s.restartStuck() // not of this member, which it ends
+		go m.s.restartStuck() // not in m.wg, which the restart waits for
 	}
 }
 
-// restartStuck is restart, in a goroutine that ends with it.
 func (s *store) restartStuck() {
 	if err := s.restart(func() error { return nil }); err != nil && !s.stopped() {
 		s.log().Error("restart raft", zap.Error(err))

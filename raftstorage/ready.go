@@ -10,27 +10,27 @@ import (
 	"go.uber.org/zap"
 )
 
-// ready waits for what must be there before the store is used. A new store gets its first
-// command. One whose state is as new as its log can be read at once, with or without a leader;
-// otherwise there is a moment to catch up, and then it is read as it is. What fails is not waited
-// for: the guard goes on trying, and a new store has nothing to serve meanwhile.
+// ready waits until the store is usable. A new store waits for its first command. One whose state matches its log is
+// readable at once, with or without a leader; otherwise it gets a short time to catch up and is then served as is. A
+// storage failure ends the wait: retries continue in the background, but a new store has nothing to serve and fails to
+// open.
 func (s *store) ready(ctx context.Context) error {
 	if s.rebuilt != "" {
 		s.log().Warn("rebuilding the state from snapshot and log", zap.String("reason", s.rebuilt))
 	}
-	ctx, cancel := s.guarding().WhileWorking(ctx)
+	ctx, cancel := s.retryingStore().WhileWorking(ctx)
 	defer cancel()
 	switch {
 	case s.db.ClusterID() == "" && s.cluster.Load().mayBegin():
-		if err := s.named(ctx, s.cfg.timing.catchUp); err != nil {
+		if err := s.waitForCluster(ctx, s.cfg.timing.catchUp); err != nil {
 			if failed := s.storageFailure(); failed != nil {
 				return failed
 			}
 			return err
 		}
 	case s.db.ClusterID() == "":
-		// Nothing can be served yet, and that is no reason not to open.
-		switch err := s.named(ctx, s.cfg.timing.joined); {
+		// There is nothing to serve yet, but Open still succeeds.
+		switch err := s.waitForCluster(ctx, s.cfg.timing.joined); {
 		case err == nil:
 		case s.db.ClusterID() != "":
 			s.log().Warn("this node has joined the cluster and is still catching up", zap.Error(err))
@@ -53,8 +53,8 @@ func (s *store) notAdmitted(err error) string {
 	return cmp.Or(s.membership.waiting(), err.Error())
 }
 
-// named waits until there is a cluster, and this node has what was agreed on so far.
-func (s *store) named(ctx context.Context, atMost time.Duration) error {
+// waitForCluster waits until the cluster ID is set and this node has applied all committed entries.
+func (s *store) waitForCluster(ctx context.Context, atMost time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, atMost, errors.New("timed out"))
 	defer cancel()
 	if err := s.db.Until(ctx, func() bool { return s.db.ClusterID() != "" }); err != nil {
@@ -67,8 +67,8 @@ func (s *store) named(ctx context.Context, atMost time.Duration) error {
 	return nil
 }
 
-// caughtUp waits until this node has applied everything that was agreed on. One of several cannot
-// tell without the others, and does not wait as long for them.
+// caughtUp waits until this node has applied all committed entries. A cluster member needs a leader for that, and uses
+// a shorter timeout.
 func (s *store) caughtUp(ctx context.Context) error {
 	atMost := s.cfg.timing.catchUp
 	if len(s.raftNode.Load().servers()) > 1 {
@@ -82,7 +82,7 @@ func (s *store) caughtUp(ctx context.Context) error {
 	return nil
 }
 
-// settled waits until this node has applied what was agreed on before it was opened.
+// settled waits until this node has applied what was committed before it was opened.
 func (s *store) settled(ctx context.Context) error {
 	m := s.raftNode.Load()
 	if m.networked {

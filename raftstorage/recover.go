@@ -13,14 +13,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 )
 
-// Recover makes this node the only voter of a new cluster. It is for when most voters are lost for
-// good: while there is a leader, or might be one, it is refused with the code conflict. Every
-// change in the log of this node counts as agreed on from then on, also those that the lost
-// servers never heard of; changes that this node never heard of are lost.
+// Recover makes this node the only voter of a new cluster, after quorum is permanently lost. It fails with the code
+// conflict while there is, or could be, a leader. Every entry in this node's log becomes committed, including those
+// that the lost servers never received; entries that this node never received are lost.
 //
-// The cluster gets another id, so that members of the old one that come back after all are
-// refused; secrets stay readable. lastIndexSeen is the [Status.LastIndex] on which the decision
-// was based: if the log has grown since, nothing is done. Zero is any.
+// The cluster gets a new ID, so that old members that come back are rejected; secrets stay readable. lastIndexSeen is
+// the [Status.LastIndex] on which the decision was based: if the log has grown since, nothing is done. Zero skips that
+// check.
 func (n *Node) Recover(ctx context.Context, lastIndexSeen uint64) error {
 	s, err := n.current()
 	if err != nil {
@@ -64,7 +63,7 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 	return nil
 }
 
-// checkNoLeader refuses to recover while most voters answer: they elect a leader by themselves.
+// checkNoLeader returns an error if a quorum of voters responds, as they will elect a leader.
 func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error {
 	voters := votersOf(servers)
 	infos, errs := s.membership.askMembers(ctx, voters)
@@ -80,8 +79,7 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 	return nil
 }
 
-// finishRecovery gives a cluster that goes on with this server alone its new id. It is repeated
-// until it has worked, also by a later start.
+// finishRecovery commits the new ID of a recovered cluster. It is retried until it succeeds, across restarts.
 func (s *store) finishRecovery(ctx context.Context) error {
 	ms := s.membership
 	id := s.pledge.Promises().Recovering

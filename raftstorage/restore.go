@@ -21,24 +21,23 @@ import (
 const (
 	// maxBackup bounds a backup that is restored, in bytes.
 	maxBackup = 4 << 30
-	// partsInFlight is how many parts of one are proposed at once.
+	// partsInFlight is how many parts of a backup are proposed at once.
 	partsInFlight = 4
-	// restorePatience is how long one part, or the end of restoring, is tried again.
+	// restorePatience is how long one part, or the final command, is retried.
 	restorePatience = time.Minute
-	// restoreLock is the name of the lock that whoever restores a backup has.
+	// restoreLock names the lock that is held during a restore.
 	restoreLock = "dgate/restore"
-	// partsAtOnce is how many of them are deleted by one command.
+	// partsAtOnce is how many parts one command deletes.
 	partsAtOnce = 500
 )
 
-// Restore replaces what users own, on all nodes, by what a backup has. Members, sessions, locks and
-// settings of this cluster stay, and so does its id; the encryption keys of the backup are needed to
-// read its secrets. It works on any node, and takes a majority of the voters.
+// Restore replaces all user data, on all nodes, with the backup in r. The cluster keeps its ID, members, sessions,
+// locks and settings; the backup's encryption keys are needed to read its secrets. It works on any node and requires a
+// quorum.
 //
-// The backup is read to its end and verified before anything happens. Then it is brought into the
-// log in parts, and one last command restores it everywhere; without that nothing has changed. The
-// error has a code: validation_failed for what is no sound backup, too_large above 4 GiB, conflict
-// if another one is being restored, and those of [Node.Propose].
+// The whole backup is verified first. It is then appended to the log in parts, and a final command applies it
+// everywhere; until then nothing has changed. The error has a code: validation_failed for an invalid backup, too_large
+// above 4 GiB, conflict if another restore is running, or one of those of [Node.Propose].
 func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	s, err := n.current()
 	if err != nil {
@@ -105,16 +104,16 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	return nil
 }
 
-// restorer brings backups into the log, and removes what is left of those that were given up.
+// restorer appends backups to the log and deletes the parts of abandoned restores.
 type restorer struct {
 	*data
 	propose func(context.Context, state.Command) (state.Outcome, error)
 }
 
-// tidyEvery is how often a leader looks for such parts.
+// tidyEvery is how often a leader looks for abandoned parts.
 const tidyEvery = 10 * time.Second
 
-// unlockRestore lets others restore. If it fails the lock goes on trying by itself.
+// unlockRestore releases the restore lock. After a failure the lock manager keeps retrying.
 func (r *restorer) unlockRestore(lock *Lock) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.propose)
 	defer cancel()
@@ -123,10 +122,10 @@ func (r *restorer) unlockRestore(lock *Lock) {
 	}
 }
 
-// ageMagic is how files begin that age has encrypted.
+// ageMagic is the prefix of age-encrypted files.
 const ageMagic = "age-encryption.org/"
 
-// verifyBackup reads a backup to its end, and goes back to its beginning.
+// verifyBackup verifies the whole backup and rewinds f.
 func verifyBackup(f *spool) (header state.SnapshotHeader, counts map[string]int, err error) {
 	start := make([]byte, len(ageMagic))
 	n, err := f.ReadAt(start, 0)
@@ -151,7 +150,7 @@ func verifyBackup(f *spool) (header state.SnapshotHeader, counts map[string]int,
 	return header, counts, nil
 }
 
-// sendParts brings a backup into the log.
+// sendParts appends a backup to the log in parts.
 func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup io.Reader) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -184,7 +183,7 @@ func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup
 	return context.Cause(ctx)
 }
 
-// insist tries what may be done twice, while there is hope.
+// insist retries an idempotent operation on transient errors, for up to restorePatience.
 func (r *restorer) insist(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, restorePatience)
 	defer cancel()
@@ -203,8 +202,8 @@ func (r *restorer) insist(ctx context.Context, do func(context.Context) error) e
 	}
 }
 
-// endRestore has all nodes restore what is in the log. One that takes longer than a proposal may is
-// found in the state.
+// endRestore proposes the command that applies the uploaded parts. That can outlast the proposal timeout, so after an
+// error it checks the state for success.
 func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore) error {
 	origin := state.OriginOf(ctx)
 	return s.restorer.insist(ctx, func(ctx context.Context) error {
@@ -216,31 +215,31 @@ func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore)
 			return err
 		}
 		if last, found, problem := s.db.LastRestore(); problem == nil && found && last.ID == restore.ID {
-			return nil // it was this one
+			return nil // it succeeded after all
 		}
 		return err
 	})
 }
 
-// clearParts removes what is left of backups whose restoring was given up. The caller has the lock, so
-// there is no other: also a part that came late is one of those.
+// clearParts deletes the parts of abandoned restores. The caller holds the restore lock, so every stored part is
+// abandoned, including any that arrived late.
 func (r *restorer) clearParts(ctx context.Context) error {
-	old, err := r.partsOf("")
+	old, err := r.deletePartOps("")
 	if err != nil {
 		return err
 	}
 	return r.deleteParts(ctx, old)
 }
 
-// tidyParts is clearParts for a leader, unless somebody has the lock.
+// tidyParts deletes the parts of abandoned restores unless a restore is running.
 func (r *restorer) tidyParts(ctx context.Context) error {
-	var old []state.Op // those of one moment: who gets the lock after that brings new ones
+	var old []state.Op // read in the same view as the lock, so a later restore's parts are safe
 	err := r.db.View(func(reader *state.Reader) error {
 		_, locked, err := reader.Get(lock.Key(restoreLock))
 		if locked || err != nil {
 			return err
 		}
-		old, err = partsIn(reader, "")
+		old, err = deletePartOpsIn(reader, "")
 		return err
 	})
 	if err != nil {
@@ -249,7 +248,7 @@ func (r *restorer) tidyParts(ctx context.Context) error {
 	return r.deleteParts(ctx, old)
 }
 
-// tidy removes from time to time, while this node leads, what is left of restores that were given up.
+// tidy runs tidyParts periodically while this node leads.
 func (r *restorer) tidy(ctx context.Context) {
 	for sleep(ctx, tidyEvery) {
 		if err := r.tidyParts(ctx); err != nil && ctx.Err() == nil {
@@ -258,16 +257,16 @@ func (r *restorer) tidy(ctx context.Context) {
 	}
 }
 
-// partsOf makes the operations that delete the parts of one backup, or with "" of all.
-func (r *restorer) partsOf(id string) (ops []state.Op, err error) {
+// deletePartOps returns the operations that delete the parts of one backup, or of all if id is "".
+func (r *restorer) deletePartOps(id string) (ops []state.Op, err error) {
 	err = r.db.View(func(reader *state.Reader) (err error) {
-		ops, err = partsIn(reader, id)
+		ops, err = deletePartOpsIn(reader, id)
 		return err
 	})
 	return ops, err
 }
 
-func partsIn(r *state.Reader, id string) (ops []state.Op, err error) {
+func deletePartOpsIn(r *state.Reader, id string) (ops []state.Op, err error) {
 	for rec, err := range r.List(state.Part, id) {
 		if err != nil {
 			return nil, err
@@ -277,12 +276,11 @@ func partsIn(r *state.Reader, id string) (ops []state.Op, err error) {
 	return ops, nil
 }
 
-// dropParts removes what a restore that failed has brought into the log; if that fails too, the leader
-// or the next one does it.
+// dropParts deletes the parts of a failed restore. If that fails too, the leader or the next restore does it.
 func (r *restorer) dropParts(id string) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.propose)
 	defer cancel()
-	own, err := r.partsOf(id)
+	own, err := r.deletePartOps(id)
 	if err = errors.Join(err, r.deleteParts(ctx, own)); err != nil {
 		r.log().Warn("failed to remove the parts of a failed restore; they are removed later", zap.Error(err))
 	}

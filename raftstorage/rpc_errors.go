@@ -8,30 +8,30 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// wireError is an error on its way.
+// wireError is the JSON form of an RPC error.
 type wireError struct {
 	Code    resource.Code    `json:"code"`
 	Message string           `json:"message"`
 	Fields  []wireFieldError `json:"fields,omitempty"`
-	Op      *wireOp          `json:"op,omitempty"` // the first one that is wrong
+	Op      *wireOp          `json:"op,omitempty"` // the first failed operation
 	Cause   string           `json:"cause,omitempty"`
 }
 
-// wireFieldError is a field error with what clients are not told.
+// wireFieldError is a field error including the details that API clients do not see.
 type wireFieldError struct {
 	resource.FieldError
 	Sentence string       `json:"sentence,omitempty"`
 	Of       resource.Key `json:"of,omitzero"`
 }
 
-// wireOp is the mistake of one operation.
+// wireOp is the error of one operation.
 type wireOp struct {
 	Op    int          `json:"op"`
 	Key   resource.Key `json:"key"`
 	Error *wireError   `json:"error"`
 }
 
-// causes are the errors that callers look for in what they get, by name.
+// causes names the sentinel errors that survive an RPC.
 var causes = map[string]error{
 	"not_leader": errNotLeader,
 	"outdated":   state.ErrOutdated,
@@ -57,7 +57,7 @@ func toWire(err error) wireError {
 	return w
 }
 
-// error is what was sent.
+// error rebuilds the original error.
 func (w wireError) error() error {
 	e := &resource.Error{Code: cmp.Or(w.Code, resource.Internal), Message: w.Message}
 	for _, f := range w.Fields {

@@ -10,13 +10,13 @@ import (
 type Status struct {
 	// ID is the server id, made with the data directory.
 	ID string
-	// Name is what people call this node; "" without a cluster.
+	// Name is the display name of this node; "" without a cluster.
 	Name string
 	// Address is where other members reach this node; "" without a cluster.
 	Address string
 	// ClusterID is the id that all members have in common.
 	ClusterID string
-	// Role is what this node is at the moment.
+	// Role is the node's current Raft state.
 	Role Role
 	// Leader is the id of the leading server, or "" if there is none.
 	Leader string
@@ -40,28 +40,27 @@ type Status struct {
 	SnapshotTime time.Time
 	// Rebuilt says why the state was rebuilt when the node was opened, or "".
 	Rebuilt string
-	// Members is how many servers the cluster has, and FaultTolerance how many voters can be lost
-	// before nothing can be changed any more.
+	// Members is how many servers the cluster has, and FaultTolerance how many voters can be lost before quorum is
+	// lost.
 	Members, FaultTolerance int
-	// Edge is whether this node never votes. One that shall not any more has its vote for a moment.
+	// Edge is true if this node never votes. It stays false until a voter that became an edge is demoted.
 	Edge bool
 	// Joining says why this node is not yet a member of a cluster, or takes no part in it, or "".
 	Joining string
-	// Removed is whether this node was taken out of its cluster. It goes on serving what it has.
+	// Removed is true if this node was removed from its cluster. It keeps serving its last state.
 	Removed bool
-	// Superseded is whether another process, with a copy of the data directory, is this member now.
+	// Superseded is true if another process, with a copy of the data directory, is this member now.
 	Superseded bool
-	// Elsewhere says that other members are in another cluster now, because that was recovered without
-	// this node, and that nobody leads here; otherwise it is "".
+	// Elsewhere is set if there is no leader and other members were recovered into another cluster without this node.
 	Elsewhere string
-	// Apart says why this node hears of no leader although others are there: they do not accept each
-	// other, or cannot reach this node. Otherwise it is "".
+	// Apart explains why this node has no leader although peers are running: credentials are rejected, or they cannot
+	// reach this node. Otherwise it is "".
 	Apart string
 	// Diverged says how the state differs from that of the leader, or "". It is replaced then.
 	Diverged string
 }
 
-// Status tells how the node is. Before Open and after Close it is empty.
+// Status returns the node's status. Before Open and after Close it is empty.
 func (n *Node) Status() Status {
 	s, err := n.current()
 	if err != nil {
@@ -104,7 +103,7 @@ func (n *Node) Status() Status {
 	return st
 }
 
-// inCluster adds what a node knows about the others.
+// inCluster fills in the membership fields of st.
 func (m *raftNode) inCluster(st *Status) {
 	voters, self, votes := 0, false, false
 	servers := m.servers()

@@ -9,10 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 )
 
-// storageFailure says what this node cannot read or write, and what is to be done about it, as an
-// error with the code no_leader; nil if all is well.
+// storageFailure returns the current storage failure and its remedy as a no_leader error, or nil.
 func (s *store) storageFailure() error {
-	g := s.guarding()
+	g := s.retryingStore()
 	s.checkPlace(g)
 	err := g.Failed()
 	if err == nil {
@@ -25,17 +24,17 @@ func (s *store) storageFailure() error {
 	return &resource.Error{Code: resource.NoLeader, Message: "the storage of this node fails: " + text, Err: err}
 }
 
-// guarding is the guard of raft while that runs.
-func (s *store) guarding() *disk.Guard {
+// retryingStore returns the current raftNode's retrying store, or the store's own before raft first starts.
+func (s *store) retryingStore() *disk.RetryingStore {
 	if m := s.raftNode.Load(); m != nil {
-		return m.guard
+		return m.retrying
 	}
-	return s.guard
+	return s.retrying
 }
 
-// checkPlace looks whether raft.db is still where it was opened. If somebody removed the directory,
-// everything seems to go on: the open files are written, and nobody finds them any more.
-func (s *store) checkPlace(g *disk.Guard) {
+// checkPlace checks that raft.db is still at its path. If the directory is removed, writes to the open files still
+// succeed but the data is lost.
+func (s *store) checkPlace(g *disk.RetryingStore) {
 	if s.files == nil {
 		return
 	}
@@ -49,7 +48,7 @@ func (s *store) checkPlace(g *disk.Guard) {
 // goneError says that the data directory is not the one that is open.
 type goneError struct {
 	dir string
-	err error // of looking for it; nil if there is another file
+	err error // from os.Stat; nil if the file was replaced
 }
 
 func (e *goneError) Error() string {

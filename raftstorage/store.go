@@ -15,8 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/wire"
 )
 
-// store is everything that is open while a node is open. What talks to others, and can be
-// restarted without the rest, is its member.
+// store holds the resources of an open node. The part that can be restarted on its own is its raftNode.
 type store struct {
 	data
 	raftNode   atomic.Pointer[raftNode]
@@ -24,8 +23,8 @@ type store struct {
 	rpc        *rpc
 	restorer   *restorer
 
-	cluster     atomic.Pointer[Cluster] // in force; nil: alone
-	configuring sync.Mutex              // held while cluster, port or member are replaced
+	cluster     atomic.Pointer[Cluster] // current configuration; nil if standalone
+	configuring sync.Mutex              // held while cluster, place or raftNode is replaced
 	place       place
 	standstill  atomic.Pointer[string] // why raft does not run, see revive
 	reviving    atomic.Bool
@@ -36,11 +35,11 @@ type store struct {
 	leading   leadership
 	addresses wire.Addresses
 	diverged  atomic.Pointer[string]
-	copied    time.Time // when the state of the leader was last copied, or was to be
-	strangers silence   // about servers of other clusters
+	copied    time.Time // last resync attempt
+	strangers silence   // rate-limits logs about servers of other clusters
 	stopOnce  sync.Once
 	wg        sync.WaitGroup // goroutines that end with stop
-	locks     *lock.Manager  // the locks of this node, and if it leads the sessions of all
+	locks     *lock.Manager  // this node's locks; on the leader, also session expiry
 }
 
 // openStore opens or creates everything. On an error all of it is closed again.
@@ -79,7 +78,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	return s, s.ready(ctx)
 }
 
-// clusterName is part of the credentials.
+// clusterName returns the cluster name that the credentials are derived with.
 func (s *store) clusterName() string {
 	if c := s.cluster.Load(); c != nil {
 		return c.Name
@@ -87,7 +86,7 @@ func (s *store) clusterName() string {
 	return DefaultClusterName
 }
 
-// stepDown lets another member lead.
+// stepDown transfers leadership.
 func (s *store) stepDown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, transferTime, errors.New("timed out"))
 	defer cancel()
@@ -108,13 +107,13 @@ func (s *store) close() error {
 			s.locks.Close()
 		}
 		s.membership.leaveOnExit()
-	} else { // there is nobody to wait for
+	} else { // without a leader nothing can commit
 		if s.locks != nil {
 			s.locks.Abandon()
 		}
 		drain = 0
 	}
-	if err := s.stepDown(context.Background()); err != nil { // before changes are refused: they go on elsewhere
+	if err := s.stepDown(context.Background()); err != nil { // before draining, so that writes continue on the new leader
 		s.log().Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 	}
 	s.counter.drain(drain)
@@ -122,7 +121,7 @@ func (s *store) close() error {
 	stopped := true
 	s.stopOnce.Do(func() { close(s.stop) })
 	s.leading.end()
-	s.configuring.Lock() // for good: nothing is started any more
+	s.configuring.Lock() // never unlocked, so that nothing restarts
 	if m := s.raftNode.Load(); m != nil {
 		if err := m.end(); err != nil {
 			errs, stopped = append(errs, err), false
@@ -142,7 +141,6 @@ func (s *store) close() error {
 	return errors.Join(errs...)
 }
 
-// stopped tells whether the store is closed.
 func (s *store) stopped() bool {
 	select {
 	case <-s.stop:

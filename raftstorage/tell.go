@@ -11,15 +11,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// Members can tell each other what is not kept, and so does not go through the log. See [Config.Told].
+// Members can exchange transient messages that bypass the log. See [Config.Told].
 
-// The names of these requests begin with one of these; the subject follows.
+// RPC name prefixes; the subject follows.
 const (
 	methodTell = "tell-"
 	methodAsk  = "ask-"
 )
 
-// ID is that of this node, "" while the store is not open.
+// ID returns this node's server ID, or "" while the store is not open.
 func (n *Node) ID() string {
 	s, err := n.current()
 	if err != nil {
@@ -42,7 +42,7 @@ func (n *Node) Others() (ids []string) {
 	return ids
 }
 
-// Tell gives a message of up to 4 MiB about a subject to another member, and returns when that has taken it in.
+// Tell sends a message of up to 4 MiB to another member and returns once its handler for subject has run.
 func (n *Node) Tell(ctx context.Context, id, subject string, message []byte) error {
 	return n.callMember(ctx, id, methodTell+subject, message, nil)
 }
@@ -58,7 +58,7 @@ func (n *Node) NameOf(id string) string {
 	if err != nil {
 		return id
 	}
-	records, _, _ := s.membership.records() // without them the id is its name
+	records, _, _ := s.membership.records() // on error, fall back to the ID
 	return cmp.Or(records[id].Name, id)
 }
 
@@ -74,7 +74,7 @@ func (n *Node) callMember(ctx context.Context, id, method string, in, out any) e
 	return s.rpc.call(ctx, s.membership.whereIs(server), method, in, out)
 }
 
-// hear takes in what other members tell about a subject.
+// hear adapts a [Config.Told] handler to an RPC method.
 func hear(told func(from string, message []byte) error) method {
 	return func(_ context.Context, from peer.Identity, r *http.Request) (any, error) {
 		message, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxMessage))

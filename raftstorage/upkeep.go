@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// upkeep is what keeps the log short. Raft counts entries only, and they can be large.
+// upkeep tracks log growth in bytes to trigger snapshots. Raft counts only entries, and they can be large.
 type upkeep struct {
 	entries       atomic.Int64 // appended since the node is open
 	bytes         atomic.Int64
@@ -23,10 +23,10 @@ type upkeep struct {
 	wake          chan struct{}
 }
 
-// wakeEvery is after how many entries the bounds are looked at again.
+// wakeEvery is the number of entries between checks of the limits.
 const wakeEvery = 1024
 
-// logGrew is told after each append, by raft's main goroutine: it must not wait for anything.
+// logGrew is called by raft's main goroutine after each append. It must not block.
 func (d *data) logGrew(entries, bytes int) {
 	u := &d.upkeep
 	u.bytes.Add(int64(bytes))
@@ -37,8 +37,7 @@ func (d *data) logGrew(entries, bytes int) {
 	}
 }
 
-// restored notes the snapshot that the log goes on from. Raft writes the time, in milliseconds,
-// into its name only.
+// restored records the snapshot that the log continues from. Raft stores its time, in milliseconds, only in its ID.
 func (u *upkeep) restored(meta *raft.SnapshotMeta) {
 	u.snapshotIndex.Store(meta.Index)
 	if ms, err := strconv.ParseInt(meta.ID[strings.LastIndexByte(meta.ID, '-')+1:], 10, 64); err == nil {
@@ -62,7 +61,7 @@ func (u *upkeep) trailing() uint64 {
 	return uint64(min(max(trailingBytes/max(bytes/entries, 1), minTrailing), maxTrailing))
 }
 
-// maintain looks after raft's settings and takes snapshots by size, until it ends.
+// maintain tunes raft and takes size-triggered snapshots until ctx is done.
 func (m *raftNode) maintain(ctx context.Context) {
 	s := m.s
 	var again <-chan time.Time
@@ -89,7 +88,7 @@ func (m *raftNode) maintain(ctx context.Context) {
 	}
 }
 
-// tune gives raft the settings that fit now.
+// tune updates raft's trailing log count and timeouts.
 func (m *raftNode) tune() {
 	conf := m.raft.ReloadableConfig()
 	conf.TrailingLogs = m.s.upkeep.trailing()
@@ -104,7 +103,8 @@ func (m *raftNode) tune() {
 	}
 }
 
-// snapshot takes a snapshot, if there is something new. While storage fails raft would not answer.
+// snapshot takes a snapshot, if there is something new. It fails early while storage is failing, because raft would
+// block.
 func (m *raftNode) snapshot() error {
 	if err := m.s.storageFailure(); err != nil {
 		return err

@@ -18,11 +18,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ErrNobody is in the error of a client when no process has the store open.
+// ErrNobody is wrapped by client errors when no process has the store open.
 var ErrNobody = errors.New("no other process has the store open")
 
-// Client is the storage of another process that has the store open. Its methods may be called from
-// several goroutines.
+// Client accesses the storage of another process that has the store open. It is safe for concurrent use.
 type Client struct {
 	dir  string
 	http *http.Client
@@ -31,7 +30,7 @@ type Client struct {
 	locks map[string][]*borrowed
 }
 
-// borrowed is a lock that the other process has for this one.
+// borrowed is a lock that the other process holds on this one's behalf.
 type borrowed struct {
 	id   uint64
 	body io.Closer // as long as it is open, the lock is held
@@ -42,7 +41,7 @@ func Dial(ctx context.Context, dir string) (*Client, error) {
 	c := &Client{dir: dir, locks: map[string][]*borrowed{}}
 	c.http = &http.Client{Transport: &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return dial(dir) },
-		// A connection for each request: there are few, and the other process may be a new one.
+		// One connection per request: requests are rare, and the other process may have restarted.
 		DisableKeepAlives: true,
 	}}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -53,7 +52,7 @@ func Dial(ctx context.Context, dir string) (*Client, error) {
 	return c, nil
 }
 
-// Alive tells whether the other process still answers.
+// Alive reports whether the other process still responds.
 func (c *Client) Alive(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -103,7 +102,7 @@ func (c *Client) Stat(ctx context.Context, key string) (certmagic.KeyInfo, error
 	return a.Info, err
 }
 
-// Lock implements [certmagic.Storage]. The lock is free when this process ends.
+// Lock implements [certmagic.Storage]. The lock is released when this process exits.
 func (c *Client) Lock(ctx context.Context, name string) error {
 	_, err := c.borrow(ctx, "lock", name)
 	return err
@@ -131,7 +130,7 @@ func (c *Client) Unlock(ctx context.Context, name string) error {
 	defer cancel()
 	_, err := c.ask(ctx, "unlock", question{Lock: lock.id})
 	if closed := lock.body.Close(); errors.Is(err, ErrNobody) {
-		return nil // and so is the lock
+		return nil // the lock is gone with the process
 	} else if err == nil {
 		err = closed
 	}
@@ -145,7 +144,7 @@ func (c *Client) RenewLockLease(ctx context.Context, name string, lease time.Dur
 }
 
 func (c *Client) borrow(ctx context.Context, how, name string) (bool, error) {
-	// The request goes on after the answer, and so must its context.
+	// The request stays open while the lock is held, so its context must outlive ctx.
 	lasting, end := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, end)
 	a, body, err := c.request(lasting, how, question{Key: name})
@@ -155,7 +154,7 @@ func (c *Client) borrow(ctx context.Context, how, name string) (bool, error) {
 	if err != nil || !a.OK {
 		end()
 		if body != nil {
-			_ = body.Close() // there is nothing in it
+			_ = body.Close() // nothing left to read
 		}
 		return false, err
 	}
@@ -165,7 +164,7 @@ func (c *Client) borrow(ctx context.Context, how, name string) (bool, error) {
 	return true, nil
 }
 
-// closing ends a request when its body is closed.
+// closing cancels a request when its body is closed.
 type closing struct {
 	io.Closer
 	end context.CancelFunc
@@ -176,7 +175,7 @@ func (c closing) Close() error {
 	return c.Closer.Close()
 }
 
-// ask makes a request that ends with its answer.
+// ask sends a request and closes the response body.
 func (c *Client) ask(ctx context.Context, how string, q question) (answer, error) {
 	a, body, err := c.request(ctx, how, q)
 	if body != nil {
@@ -185,7 +184,7 @@ func (c *Client) ask(ctx context.Context, how string, q question) (answer, error
 	return a, err
 }
 
-// request makes a request. The body, if there is one, is to be closed.
+// request sends a request. The caller closes body if it is not nil.
 func (c *Client) request(ctx context.Context, how string, q question) (a answer, body io.Closer, err error) {
 	data, err := json.Marshal(q)
 	if err != nil {

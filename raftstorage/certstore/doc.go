@@ -1,12 +1,11 @@
-// Package certstore keeps certificates, their keys, and what else certmagic has to remember, in the
-// replicated store: all nodes see the same, whichever of them has written it.
+// Package certstore keeps certificates, their keys and certmagic's other data in the replicated store, where all nodes
+// share them.
 //
-// Reading asks this node only, so certificates that are known are served without a leader too. There
-// are two exceptions, for which the cluster is asked first: the answers to challenges, which the
-// authority wants right after another node has stored them, and what is not here while this node
-// writes. Writing returns when it is applied here.
+// Reads are local, so known certificates are served even without a leader. Two kinds of read wait for a barrier:
+// challenge tokens, which the CA requests right after another node has stored them, and misses shortly after this node
+// has written. A write returns once it is applied locally.
 //
-// Everything but certificates, their metadata and OCSP answers is encrypted by the keyring.
+// Everything except certificates, their metadata and OCSP responses is encrypted by the keyring.
 //
-// The package does not open the store, and knows nothing of Caddy.
+// The package does not open the store and does not depend on Caddy.
 package certstore

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// freshness makes sure that what is not here is nowhere, where that matters. Those who ask at the
-// same time share the answer, so that requests of strangers for challenges cannot keep a leader busy.
+// freshness runs a barrier before the reads that must not be stale. Concurrent callers share one barrier, so that
+// unauthenticated challenge requests cannot overload the leader.
 type freshness struct {
 	barrier func(ctx context.Context) error
-	written atomic.Int64 // when this node last wrote, in nanoseconds since it was first asked
+	written atomic.Int64 // time of the last local write, in nanoseconds since start
 	began   sync.Once
 	start   time.Time
 
 	mu      sync.Mutex
-	running *asking // began before whoever comes now
-	next    *asking // begins when that is over
+	running *asking // in progress, so too old for a new caller
+	next    *asking // starts when running is done
 }
 
 // asking is one barrier.
@@ -31,10 +31,10 @@ func (f *freshness) now() int64 {
 	return int64(time.Since(f.start))
 }
 
-// wrote notes that this node writes something. Others may do the same.
+// wrote records a local write, which suggests that other nodes may be writing too.
 func (f *freshness) wrote() { f.written.Store(f.now()) }
 
-// check returns true if something that was not here may be here now.
+// check runs a barrier if name needs one. It reports whether one succeeded, so that a miss is worth retrying.
 func (f *freshness) check(ctx context.Context, name string) bool {
 	if !isChallenge(name) && f.now()-f.written.Load() > int64(recent) {
 		return false
@@ -61,7 +61,7 @@ func (f *freshness) check(ctx context.Context, name string) bool {
 	}
 }
 
-// ask asks, and goes on for those who have come meanwhile. It ends when there are none.
+// ask runs barrier a and then each queued one, until none is left.
 func (f *freshness) ask(a *asking) {
 	for a != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)

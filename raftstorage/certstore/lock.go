@@ -12,20 +12,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// LockPrefix is what the names of locks begin with that certmagic asks for.
+// LockPrefix is prepended to the names of certmagic's locks.
 const LockPrefix = "cert/"
 
-// held are the locks that this node has, which are given back by name only.
+// held tracks this node's locks, because certmagic unlocks by name.
 type held struct {
 	mu      sync.Mutex
 	byName  map[string][]*raftstorage.Lock
-	stuckAt time.Time // when one could last not be given back in time
+	stuckAt time.Time // when an unlock last failed
 }
 
-// Lock implements [certmagic.Storage]. It waits for as long as ctx lasts until nobody else has the lock.
-// Without a leader it fails after 5 s, but for the locks of orders: certmagic gives an order up for
-// good when it does not get its lock, so these wait for a leader too. Other nodes can have the lock
-// when this one is not heard of for 20 s.
+// Lock implements [certmagic.Storage]. It blocks until the lock is acquired or ctx is done. Without a leader it fails
+// after 5 s, except for issuance locks: certmagic abandons an order if it cannot get the lock, so those keep waiting.
+// Other nodes can take the lock once this node has been silent for 20 s.
 func (s *Storage) Lock(ctx context.Context, name string) error {
 	var k *raftstorage.Lock
 	acquire := func() (err error) {
@@ -53,9 +52,8 @@ func (s *Storage) TryLock(ctx context.Context, name string) (bool, error) {
 	return true, nil
 }
 
-// Unlock implements [certmagic.Storage]. It is no error if the lock was lost meanwhile, or the store
-// is closed, and takes at most 2 s: what cannot be given back by then is in the background. The next
-// ones are not waited for then: at the end of a process there can be many of them.
+// Unlock implements [certmagic.Storage]. A lost lock or a closed store is not an error. It waits at most 2 s, after
+// which the release continues in the background. Later calls then barely wait, because there can be many at shutdown.
 func (s *Storage) Unlock(ctx context.Context, name string) error {
 	k := s.locks.take(name)
 	if k == nil {
@@ -72,7 +70,7 @@ func (s *Storage) Unlock(ctx context.Context, name string) error {
 	return err
 }
 
-// patience is how long one more lock may take to be given back.
+// patience returns the timeout for the next unlock.
 func (h *held) patience() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -82,9 +80,9 @@ func (h *held) patience() time.Duration {
 	return unlockTimeout
 }
 
-// RenewLockLease implements [certmagic.LockLeaseRenewer]. Locks last for as long as the node that has
-// them is there, so there is nothing to renew. One that was lost is acquired again: certmagic asks
-// before each attempt of an order, and looks then whether somebody else has finished it.
+// RenewLockLease implements [certmagic.LockLeaseRenewer]. Locks last as long as their node's session, so there is
+// nothing to renew. A lost lock is reacquired: certmagic calls this before each issuance attempt and then checks
+// whether another node has finished the order.
 func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Duration) error {
 	lost, live := s.locks.state(name)
 	switch {
@@ -101,7 +99,7 @@ func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Durati
 	return nil
 }
 
-// state tells whether a lock is held, and which one is not any more.
+// state reports whether the named lock is held, and otherwise returns the lost one, if any.
 func (h *held) state(name string) (lost *raftstorage.Lock, live bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -130,8 +128,8 @@ func (h *held) replace(name string, lost, k *raftstorage.Lock) {
 
 func (h *held) add(name string, k *raftstorage.Lock) { h.replace(name, nil, k) }
 
-// take finds the lock that is given back. If one was lost and somebody else on this node has got it
-// since, the lost one goes first: both callers will come.
+// take removes and returns the lock to release. If one was lost and another caller on this node has acquired it since,
+// the lost one comes first, as both callers will unlock.
 func (h *held) take(name string) *raftstorage.Lock {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 
 func fileKey(name string) resource.Key { return resource.Key{Kind: state.File, Name: name} }
 
-// clean is a key as it is stored: without empty parts, and never above the root.
+// clean normalizes a key: it has no empty elements and cannot escape the root.
 func clean(key string) (string, error) {
 	name, err := cleanDir(key)
 	if err == nil && name == "" {
@@ -19,7 +19,7 @@ func clean(key string) (string, error) {
 	return name, err
 }
 
-// cleanDir is clean for what may be the root, which is "".
+// cleanDir is like clean but allows the root, which is "".
 func cleanDir(key string) (string, error) {
 	name := path.Clean("/" + key)[1:]
 	if len(name) > MaxKey {
@@ -41,7 +41,7 @@ func parents(name string) (dirs []string) {
 	return dirs
 }
 
-// prefix is how the names of everything below a directory begin.
+// prefix returns the key prefix of everything below dir.
 func prefix(dir string) string {
 	if dir == "" {
 		return ""
@@ -49,21 +49,21 @@ func prefix(dir string) string {
 	return dir + "/"
 }
 
-// compare sorts as walking through directories does: what is below a directory comes right after it.
+// compare orders keys like a directory walk: a directory's contents directly follow it.
 func compare(a, b string) int {
 	return strings.Compare(strings.ReplaceAll(a, "/", "\x00"), strings.ReplaceAll(b, "/", "\x00"))
 }
 
-// isProbe tells the values that certmagic only stores to see whether it can.
+// isProbe reports whether name is one of certmagic's storage test keys.
 func isProbe(name string) bool { return strings.HasPrefix(name, "rw_test_") }
 
-// isChallenge tells what another node may ask for the moment that it is stored.
+// isChallenge reports whether name is an ACME challenge token, which another node may read immediately.
 func isChallenge(name string) bool {
 	parts := strings.Split(name, "/")
 	return len(parts) > 3 && parts[0] == "acme" && parts[2] == "challenge_tokens"
 }
 
-// isPublic tells what needs no encryption. What is not known is not public.
+// isPublic reports whether a value needs no encryption. Unknown keys are encrypted.
 func isPublic(name string) bool {
 	top, _, nested := strings.Cut(name, "/")
 	switch top {

@@ -12,10 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// authorities sees to it that nodes that start at the same time do not each make a certificate
-// authority of the same name. Caddy loads that of `tls internal` without a lock, and makes it if there
-// is none: four values, of which the key of the intermediate certificate is the last one. So who
-// is told that there is none has the lock until that is stored.
+// authorities keeps nodes that start together from each creating a CA of the same name. Caddy loads the CA of `tls
+// internal` without a lock and creates it if it is missing, as four values of which the intermediate key is the last.
+// So the first node to find no CA holds a lock until that key is stored.
 type authorities struct {
 	mu     sync.Mutex
 	making map[string]*raftstorage.Lock // by the directory of the authority
@@ -24,31 +23,30 @@ type authorities struct {
 const (
 	// makeTimeout is how long the lock is held at most.
 	makeTimeout = time.Minute
-	// leaderTimeout is how long a node that has to make an authority waits for a leader.
+	// leaderTimeout is how long a node that must create a CA waits for a leader.
 	leaderTimeout = time.Minute
 )
 
-// authorityOf is the directory of the authority that a value is part of.
+// authorityOf returns the CA directory that name belongs to.
 func authorityOf(name string) (dir string, ok bool) {
 	dir = path.Dir(name)
 	return dir, strings.HasPrefix(dir, "pki/authorities/") && strings.Count(dir, "/") == 2
 }
 
-// isBeginning tells the values that are looked for before others are made.
+// isBeginning reports whether name is a certificate whose absence makes Caddy create CA files.
 func isBeginning(name string) bool {
 	base := path.Base(name)
 	return base == "root.crt" || base == "intermediate.crt"
 }
 
-// isKey tells the values that are looked for when the certificate beside them is there. Who makes an
-// authority stores them a moment later than that.
+// isKey reports whether name is a CA key. Caddy loads it once the certificate exists, but stores it slightly later.
 func isKey(name string) bool {
 	base := path.Base(name)
 	return base == "root.key" || base == "intermediate.key"
 }
 
-// begin is called when a value is not here. If it is one of an authority, it returns when somebody
-// else has made that, or when nobody else will.
+// begin handles a miss. For a CA file it waits for the CA's lock and reports whether another node has created the file.
+// If a certificate is still missing, it keeps the lock while this node creates the CA.
 func (s *Storage) begin(ctx context.Context, name string) (made bool, err error) {
 	dir, ok := authorityOf(name)
 	if !ok || !isBeginning(name) && !isKey(name) || s.authorities.has(dir) {
@@ -57,7 +55,7 @@ func (s *Storage) begin(ctx context.Context, name string) (made bool, err error)
 	ctx, cancel := context.WithTimeoutCause(ctx, leaderTimeout, errors.New("timed out"))
 	defer cancel()
 	var k *raftstorage.Lock
-	err = patiently(ctx, func() (err error) { // the cluster may be just beginning
+	err = patiently(ctx, func() (err error) { // the cluster may still be bootstrapping
 		k, err = s.node.Lock(ctx, LockPrefix+dir)
 		return err
 	})
@@ -71,7 +69,7 @@ func (s *Storage) begin(ctx context.Context, name string) (made bool, err error)
 	return false, nil
 }
 
-// has tells whether this node is making an authority.
+// has reports whether this node is creating the CA in dir.
 func (a *authorities) has(dir string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -93,7 +91,7 @@ func (a *authorities) hold(dir string, k *raftstorage.Lock) {
 	})
 }
 
-// stored is called when a value is stored, which may complete an authority.
+// stored releases the CA's lock if name is its last file.
 func (a *authorities) stored(name string) {
 	dir, ok := authorityOf(name)
 	if !ok || path.Base(name) != "intermediate.key" {
@@ -110,7 +108,7 @@ func (a *authorities) stored(name string) {
 func (a *authorities) release(dir string, k *raftstorage.Lock) {
 	ctx, cancel := context.WithTimeout(context.Background(), unlockTimeout)
 	defer cancel()
-	_ = k.Unlock(ctx) // otherwise it goes on in the background
+	_ = k.Unlock(ctx) // on failure it is retried in the background
 	a.drop(dir, k)
 }
 

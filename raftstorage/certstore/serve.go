@@ -18,17 +18,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// question is what a process asks that has not opened the store.
+// question is a request from a process that does not have the store open.
 type question struct {
 	Key       string        `json:"key"`
 	Value     []byte        `json:"value,omitempty"`
 	Recursive bool          `json:"recursive,omitempty"`
 	Lease     time.Duration `json:"lease,omitempty"`
-	// Lock is the lock that is given back, as answer.Lock named it.
+	// Lock is the ID of the lock to release, from answer.Lock.
 	Lock uint64 `json:"lock,omitempty"`
 }
 
-// answer is what it gets.
+// answer is the response to a question.
 type answer struct {
 	Value []byte            `json:"value,omitempty"`
 	Keys  []string          `json:"keys,omitempty"`
@@ -42,27 +42,28 @@ type answer struct {
 	Error string        `json:"error,omitempty"`
 }
 
-// Server answers other processes at the socket.
+// Server serves the storage to other processes over a Unix socket.
 type Server struct {
 	storage *Storage
 	dir     string
 	server  *http.Server
-	served  chan struct{} // closed when nothing is accepted any more
+	served  chan struct{} // closed when Serve has returned
 
 	mu    sync.Mutex
 	last  uint64
 	locks map[uint64]*loan
 }
 
-// loan is a lock that another process has.
+// loan is a lock held on behalf of another process.
 type loan struct {
-	back     chan struct{} // closed when it is given back
-	released chan struct{} // closed when it is free; err is set then
+	back     chan struct{} // closed to request the release
+	released chan struct{} // closed after the release, once err is set
 	err      error
 	once     sync.Once
 }
 
-// Serve answers other processes of the same user until it is closed. The caller has the store in dir open.
+// Serve serves storage to other processes of the same user until the Server is closed. The caller must have the store
+// in dir open.
 func Serve(dir string, storage *Storage) (*Server, error) {
 	l, err := listen(dir)
 	if err != nil {
@@ -72,12 +73,12 @@ func Serve(dir string, storage *Storage) (*Server, error) {
 	s.server = &http.Server{Handler: s, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute}
 	go func() {
 		defer close(s.served)
-		_ = s.server.Serve(l) // it ends when it is closed
+		_ = s.server.Serve(l) // returns on Close
 	}()
 	return s, nil
 }
 
-// Close stops answering. What other processes have locked is given back.
+// Close stops the server and releases the locks of other processes.
 func (s *Server) Close() error {
 	err := s.server.Close()
 	<-s.served
@@ -144,10 +145,10 @@ func failed(err error) answer {
 
 func reply(w http.ResponseWriter, a answer) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(a) // who asked is gone otherwise
+	_ = json.NewEncoder(w).Encode(a) // fails only if the caller is gone
 }
 
-// lock answers with a lock, and lasts until that is given back or the other process is gone.
+// lock acquires a lock and keeps the request open until the client unlocks or disconnects.
 func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait bool) {
 	take := s.storage.TryLock
 	if wait {

@@ -11,11 +11,11 @@ import (
 	"strconv"
 )
 
-// SocketName is the name of the socket in the data directory, at which the process that has the
-// store open answers others of the same user.
+// SocketName is the socket in the data directory on which the process that has the store open serves other processes of
+// the same user.
 const SocketName = "dgate.sock"
 
-// maxSocketPath is how long the path of a socket can be, on the system where it is the shortest.
+// maxSocketPath is the portable limit on the length of a socket path.
 const maxSocketPath = 100
 
 // atSocket calls use with the path of the socket, or with a short one for the same file.
@@ -27,7 +27,7 @@ func atSocket(dir string, use func(path string) error) error {
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("the path %s is too long for a socket: it must have at most %d bytes", path, maxSocketPath)
 	}
-	opened, err := os.Open(dir) //nolint:gosec // the operator says where the data is
+	opened, err := os.Open(dir) //nolint:gosec // the data directory is operator-configured
 	if err != nil {
 		return err
 	}
@@ -35,17 +35,16 @@ func atSocket(dir string, use func(path string) error) error {
 	return errors.Join(use(short), opened.Close())
 }
 
-// listen makes the socket. One that is there already was left behind: the caller has the store open,
-// so nobody else has.
+// listen creates the socket. An existing one is stale, because the caller has the store open exclusively.
 func listen(dir string) (l net.Listener, err error) {
 	err = atSocket(dir, func(path string) error {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if l, err = net.Listen("unix", path); err != nil { //nolint:noctx // it does not wait
+		if l, err = net.Listen("unix", path); err != nil { //nolint:noctx // does not block
 			return err
 		}
-		l.(*net.UnixListener).SetUnlinkOnClose(false) // the short path may be another one by then
+		l.(*net.UnixListener).SetUnlinkOnClose(false) // the /proc path may name another file by then
 		if err := os.Chmod(path, 0o600); err != nil {
 			return errors.Join(err, l.Close())
 		}
@@ -59,7 +58,7 @@ func listen(dir string) (l net.Listener, err error) {
 
 func dial(dir string) (c net.Conn, err error) {
 	err = atSocket(dir, func(path string) error {
-		c, err = net.Dial("unix", path) //nolint:noctx // it does not wait
+		c, err = net.Dial("unix", path) //nolint:noctx // does not block
 		return err
 	})
 	return c, err

@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// Node is the part of a [raftstorage.Node] that certificates are kept with.
+// Node is the part of a [raftstorage.Node] that the storage uses.
 type Node interface {
 	Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error)
 	DB() *state.DB
@@ -26,13 +26,13 @@ type Node interface {
 	TryLock(ctx context.Context, name string) (*raftstorage.Lock, error)
 }
 
-// Keys encrypt values; a keyring is one.
+// Keys encrypts and decrypts values. A keyring implements it.
 type Keys interface {
 	Seal(ctx context.Context, key resource.Key, field, plain string) (string, error)
 	Open(key resource.Key, field, text string) (string, error)
 }
 
-// Bounds of what is stored, in bytes.
+// Size limits, in bytes.
 const (
 	// MaxKey bounds a key.
 	MaxKey = 1 << 10
@@ -40,21 +40,20 @@ const (
 	MaxValue = 1 << 20
 )
 
-// How long things count or may take.
 const (
-	// recent is how long after a write what is not here is asked for in the cluster.
+	// recent is how long after a local write a miss triggers a barrier.
 	recent = 5 * time.Second
-	// checkTimeout is how long that may take.
+	// checkTimeout bounds that barrier.
 	checkTimeout = 2 * time.Second
-	// unlockTimeout is how long a lock is waited for to be given back. Then this goes on by itself.
+	// unlockTimeout bounds the wait for an unlock, which then continues in the background.
 	unlockTimeout = 2 * time.Second
 )
 
 // deleteAtOnce is how many values one command deletes.
 const deleteAtOnce = 5_000
 
-// Storage is a [certmagic.Storage]. There is to be one for each node, so that locks are found again
-// by whoever gives them back. Its methods may be called from several goroutines.
+// Storage is a [certmagic.Storage]. Use one per node, because Unlock finds locks by name in it. It is safe for
+// concurrent use.
 type Storage struct {
 	node Node
 	keys Keys
@@ -75,9 +74,8 @@ func New(node Node, keys Keys) *Storage {
 // String names the storage in logs.
 func (s *Storage) String() string { return "dgate" }
 
-// Store implements [certmagic.Storage]. The error has the code no_leader if no leader was there for
-// 5 s, or a minute for certificates, and is that of the keyring if the value has to be encrypted and
-// cannot.
+// Store implements [certmagic.Storage]. The error has the code no_leader if there is no leader for 5 s, or a minute for
+// certificates. If encryption fails, it is the keyring's error.
 func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	name, err := clean(key)
 	if err != nil {
@@ -88,7 +86,7 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	}
 	store := func() error { return s.store(ctx, name, value) }
 	switch {
-	case isProbe(name): // certmagic gives an order up for good if this fails
+	case isProbe(name): // certmagic abandons the order if this fails
 		err = patiently(ctx, store)
 	case strings.HasPrefix(name, "certificates/"):
 		waiting, cancel := context.WithTimeout(ctx, patience)
@@ -127,20 +125,19 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 	return nil
 }
 
-// Why something cannot be stored.
 var (
 	errIsDirectory  = errors.New("it is a directory: there are values below it")
 	errNotDirectory = errors.New("a parent of the key is not a directory")
 )
 
-// Load implements [certmagic.Storage]. Before it says that there is no certificate authority of a
-// name, it makes sure that no other node is making it; that takes up to a minute without a leader.
+// Load implements [certmagic.Storage]. Before it reports a CA as missing, it makes sure that no other node is creating
+// it; without a leader that takes up to a minute.
 func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 	value, err := s.Read(ctx, key)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return value, err
 	}
-	name, _ := clean(key) // it was read, so it is sound
+	name, _ := clean(key) // Read has validated it
 	made, beginning := s.begin(ctx, name)
 	if beginning != nil {
 		return nil, beginning
@@ -151,7 +148,7 @@ func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 	return nil, err
 }
 
-// Read is Load for those who make nothing if there is nothing.
+// Read is like Load but takes no CA lock. It is for callers that do not create missing values.
 func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 	name, err := clean(key)
 	if err != nil {
@@ -164,7 +161,7 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 		return nil, notExist("load", name)
 	}
 	challenge := isChallenge(name)
-	if challenge { // an answer to an earlier one would be worse than none
+	if challenge { // a stale token is worse than none
 		s.fresh.check(ctx, name)
 	}
 	rec, found, err := s.get(name)
@@ -205,7 +202,7 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 			return nil
 		}
 		s.fresh.wrote()
-		if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed { // somebody else was first
+		if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed { // lost a race
 			err = s.node.Barrier(ctx)
 		}
 		if err != nil {
@@ -214,7 +211,7 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 	}
 }
 
-// ended adds to an error that ctx ended, if it did: certmagic looks for that and not for its cause.
+// ended adds ctx.Err to err if ctx is done, because certmagic checks for that and not for the cause.
 func ended(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil || errors.Is(err, ctx.Err()) {
 		return err
@@ -222,7 +219,7 @@ func ended(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", ctx.Err(), err)
 }
 
-// deletions are the first operations that delete a value, or what is below it.
+// deletions returns the next batch of operations that delete name or the values below it.
 func (s *Storage) deletions(ctx context.Context, name string) (ops []state.Op, err error) {
 	present := state.Condition{Mode: state.Present}
 	err = s.view(func(r *state.Reader) error {
@@ -264,8 +261,8 @@ func notExist(op, name string) error { return pathError(op, name, fs.ErrNotExist
 
 func pathError(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
 
-// probes are the values by which certmagic tries before each order whether the storage works. They
-// stay on this node: that a lock was had says as much, and costs less.
+// probes holds the values that certmagic writes before each order to test the storage. They stay on this node, because
+// acquiring the order's lock proves as much and costs less.
 type probes struct {
 	mu     sync.Mutex
 	values map[string][]byte
@@ -311,14 +308,13 @@ var (
 )
 
 const (
-	// patience is how long a certificate that was obtained is tried to be stored: what is not stored
-	// has to be ordered again.
+	// patience is how long storing a certificate is retried; one that is not stored must be ordered again.
 	patience = time.Minute
-	// pause is between two tries, each of which has waited for a leader.
+	// pause is the delay between attempts, each of which has already waited for a leader.
 	pause = 200 * time.Millisecond
 )
 
-// patiently tries for as long as what fails can pass by itself and ctx lasts.
+// patiently retries transient errors until ctx is done.
 func patiently(ctx context.Context, try func() error) error {
 	for {
 		err := try()
@@ -333,7 +329,7 @@ func patiently(ctx context.Context, try func() error) error {
 	}
 }
 
-// passing tells errors that are over when there is a leader.
+// passing reports whether err is transient, such as a missing leader.
 func passing(err error) bool {
 	return resource.Passes(err) && !errors.Is(err, raftstorage.ErrClosed)
 }

@@ -29,9 +29,9 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 	return s.below(name)
 }
 
-// below tells whether a name is a directory.
+// below reports whether name is a directory.
 func (s *Storage) below(name string) (found bool) {
-	_ = s.view(func(r *state.Reader) error { // an error is reported by what comes next
+	_ = s.view(func(r *state.Reader) error { // the next operation reports any error
 		for _, err := range r.Page(context.Background(), state.File, "", prefix(name), 0) {
 			found = err == nil
 			break
@@ -41,8 +41,8 @@ func (s *Storage) below(name string) (found bool) {
 	return found
 }
 
-// List implements [certmagic.Storage]: the keys below a directory in the order of a walk, with those
-// of directories. Not recursive, what is deeper than one level is left out.
+// List implements [certmagic.Storage]. It returns the keys below path, including directories, in walk order. Unless
+// recursive is set, it lists one level only.
 func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]string, error) {
 	dir, err := cleanDir(path)
 	if err != nil {
@@ -77,7 +77,7 @@ func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (
 			keys = append(keys, key)
 		}
 	}
-	if !recursive { // which handshakes do
+	if !recursive { // the case in TLS handshakes
 		for key, err := range r.Level(ctx, state.File, "", prefix) {
 			if err != nil {
 				return nil, err
@@ -104,8 +104,8 @@ func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (
 	return keys, nil
 }
 
-// Stat implements [certmagic.Storage]. The size is that of the value before it was encrypted, and 0
-// if it cannot be decrypted. A directory was modified when the newest value below it was.
+// Stat implements [certmagic.Storage]. The size is that of the value before it was encrypted, and 0 if it cannot be
+// decrypted. A directory's modification time is that of the newest value below it.
 func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error) {
 	info := certmagic.KeyInfo{Key: key}
 	name, err := cleanDir(key)

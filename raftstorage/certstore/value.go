@@ -7,19 +7,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// A stored value begins with a byte that says what the rest is.
+// The first byte of a stored value gives its format.
 const (
-	plain  = 'p' // the value
-	sealed = 's' // what the keyring made of it, bound to its path
+	plain  = 'p' // unencrypted
+	sealed = 's' // encrypted by the keyring and bound to its path
 )
 
-// field is what the keyring calls the value of a record.
+// field is the field name passed to the keyring.
 const field = "value"
 
-// errFormat is about a value of a newer version of the program, or a damaged one.
+// errFormat reports a value that is corrupt or was written by a newer version.
 var errFormat = errors.New("the stored value is of an unknown format")
 
-// encode makes what is stored. Probes are encrypted too, to see whether that can be done.
+// encode returns the stored form of a value. Probes are encrypted too, to test the keyring.
 func (s *Storage) encode(ctx context.Context, name string, value []byte) ([]byte, error) {
 	if isPublic(name) {
 		return append([]byte{plain}, value...), nil

@@ -19,15 +19,14 @@ const memberLabel = "dgate/raft/ca/v1"
 const (
 	// dnsName is in every certificate that we sign.
 	dnsName = "dgate-cluster"
-	// leafLife is how long a certificate is valid from when it was made; leafSkew is for how long
-	// before, for clocks that are behind.
+	// leafLife is a certificate's validity from its creation. leafSkew backdates it, for clocks that are behind.
 	leafLife = 30 * 24 * time.Hour
 	leafSkew = 48 * time.Hour
-	// leafRenew is from what age on the next handshake makes a new one. It is in memory only.
+	// leafRenew is the age after which the next handshake creates a new certificate. Certificates are not persisted.
 	leafRenew = 10 * 24 * time.Hour
 )
 
-// authority is a certificate authority that follows from a secret: whoever knows that has it.
+// authority is a CA derived from a secret. Anyone who knows the secret can sign with it.
 type authority struct {
 	cert *x509.Certificate
 	key  ed25519.PrivateKey
@@ -42,7 +41,7 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 	template := &x509.Certificate{
 		SerialNumber:          big.NewInt(1),
 		Subject:               pkix.Name{Organization: []string{"DGate cluster"}, CommonName: cluster},
-		NotBefore:             time.Unix(0, 0).UTC(), // the clock of a machine without a battery
+		NotBefore:             time.Unix(0, 0).UTC(), // for machines that boot without a clock
 		NotAfter:              time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
@@ -58,7 +57,7 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 	return &authority{cert, key}, err
 }
 
-// leaf makes a certificate with a key of its own.
+// leaf issues a certificate with a new key.
 func (a *authority) leaf(cluster, serverID string, now time.Time) (*tls.Certificate, error) {
 	public, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // client sends requests to other ports. It has one connection to each address.
 type client struct {
 	port *Port
-	http *http.Transport // for its settings; connections are ours
+	http *http.Transport // settings only; we pool the connections ourselves
 
 	mu    sync.Mutex
 	conns map[string]*link // by address
@@ -21,7 +21,7 @@ type client struct {
 
 // link is a connection to one address, or the attempt to get one.
 type link struct {
-	ready chan struct{} // closed when the rest is set
+	ready chan struct{} // closed when conn and err are set
 	conn  *http.ClientConn
 	err   error
 }
@@ -32,7 +32,7 @@ func newClient(p *Port) *client {
 		Protocols:       onlyHTTP2(),
 		HTTP2:           http2Config(p.options.StallTimeout),
 		IdleConnTimeout: clientIdle,
-		// Bodies are small, or packed already; and what is not HTTP/2 has no say.
+		// Bodies are small or already compressed.
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeader,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
@@ -47,14 +47,14 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 	l, err := c.reserve(r.Context(), r.URL.Host)
 	if err != nil {
 		if r.Body != nil {
-			r.Body.Close() //nolint:errcheck // nobody to tell
+			r.Body.Close() //nolint:errcheck // best effort
 		}
 		return nil, err
 	}
 	var begun atomic.Bool
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { begun.Store(true) }}
 	answer, err := l.conn.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
-	// A context that is done ends RoundTrip before the one who writes, so begun says nothing then.
+	// On cancellation RoundTrip can return before the writing goroutine does, so begun is unreliable then.
 	if err != nil && !begun.Load() && r.Context().Err() == nil {
 		c.drop(r.URL.Host, l)
 		err = &Error{Address: r.URL.Host, Err: err}
@@ -62,11 +62,10 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-// fewStreams is how many requests every connection takes at once, also before the other side has
-// said how many.
+// fewStreams is the number of concurrent requests that any connection allows, even before the peer's SETTINGS arrive.
 const fewStreams = 100
 
-// reserve returns a connection with room for a request, or one that makes it wait for room. The
+// reserve returns a connection that has capacity for a request, or a busy one on which the request will queue. The
 // error is an *Error.
 func (c *client) reserve(ctx context.Context, address string) (*link, error) {
 	for {
@@ -82,7 +81,7 @@ func (c *client) reserve(ctx context.Context, address string) (*link, error) {
 		if l.conn.Reserve() == nil || l.conn.Err() == nil && l.conn.InFlight() >= fewStreams {
 			return l, nil
 		}
-		c.drop(address, l) // it ended, or is about to when its last request is done
+		c.drop(address, l) // closed, or closing after its last request
 	}
 }
 
@@ -103,7 +102,7 @@ func (c *client) link(address string) *link {
 	return l
 }
 
-// open makes a connection, for all who wait for it.
+// open dials the connection that l's waiters share.
 func (c *client) open(address string, l *link) {
 	l.conn, l.err = c.http.NewClientConn(c.port.ctx, "http", address)
 	if l.err != nil {
@@ -124,7 +123,7 @@ func (c *client) drop(address string, l *link) {
 	}
 }
 
-// renew has new requests go over new connections. The ones of before end with their last request.
+// renew makes new requests use new connections. Existing ones close after their last request.
 func (c *client) renew() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -136,18 +135,18 @@ func (c *client) renew() {
 				l.conn.SetStateHook(endIdle)
 				endIdle(l.conn)
 			}
-		default: // it is being made, for those who wait for it; it ends when it is idle for long
+		default: // still dialing for its waiters; the idle timeout closes it
 		}
 	}
 }
 
 func endIdle(conn *http.ClientConn) {
 	if conn.InFlight() == 0 {
-		conn.Close() //nolint:errcheck // nobody to tell
+		conn.Close() //nolint:errcheck // best effort
 	}
 }
 
-// close closes what is open. The port has to be closed already.
+// close closes all connections. The port must already be marked closed.
 func (c *client) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -155,15 +154,15 @@ func (c *client) close() {
 		select {
 		case <-l.ready:
 			if l.conn != nil {
-				l.conn.Close() //nolint:errcheck // nobody to tell
+				l.conn.Close() //nolint:errcheck // best effort
 			}
-		default: // the context of the port ends it
+		default: // the port's context aborts the dial
 		}
 	}
 	clear(c.conns)
 }
 
-// start runs something that Close waits for; false means that the port is closed.
+// start runs a goroutine that Close waits for. It returns false if the port is closed.
 func (p *Port) start(run func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

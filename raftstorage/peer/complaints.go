@@ -12,7 +12,7 @@ import (
 // complainEvery is how often at most the same reason is logged.
 const complainEvery = 10 * time.Second
 
-// complaints limits what is logged about those who knock.
+// complaints rate-limits logs about rejected connections.
 type complaints struct {
 	mu sync.Mutex
 	by map[string]*complaint
@@ -23,7 +23,7 @@ type complaint struct {
 	skipped int
 }
 
-// due tells whether to log now, and how often the same was not logged since the last time.
+// due reports whether to log now, and how often reason was suppressed since it was last logged.
 func (c *complaints) due(reason string, now time.Time) (skipped int, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,7 +42,7 @@ func (c *complaints) due(reason string, now time.Time) (skipped int, ok bool) {
 	return skipped, true
 }
 
-// complain logs that somebody was refused.
+// complain logs a rejected connection, or an error of the port if from is nil.
 func (p *Port) complain(from net.Conn, err error) {
 	reason := reasonOther
 	r, known := errors.AsType[*refusal](err)

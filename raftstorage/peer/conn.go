@@ -9,16 +9,15 @@ import (
 	"time"
 )
 
-// conn is a connection that its port knows of. It must not look like a *tls.Conn, or net/http
-// would expect "h2" in it.
+// conn is a connection tracked by its port. It must not look like a *tls.Conn, or net/http would expect "h2" in it.
 type conn struct {
-	net.Conn // what to read from and write to; TLS once the handshake is done
+	net.Conn // the TLS connection once the handshake is done
 
 	port     *Port
 	raw      net.Conn
 	peer     verified
 	protocol string
-	layer    *layer // that it belongs to; nil for RPCs
+	layer    *layer // nil for RPC connections
 	from     netip.Addr
 	shaking  bool // counted as a handshake; p.mu
 	counted  bool // counted as a connection for its protocol; p.mu
@@ -26,7 +25,7 @@ type conn struct {
 	once     sync.Once
 }
 
-// Close closes the connection, at once: a goodbye to somebody who does not read would take seconds.
+// Close closes the raw connection, because sending close_notify to a peer that is not reading would block for seconds.
 func (c *conn) Close() error {
 	var err error
 	c.once.Do(func() {
@@ -36,24 +35,24 @@ func (c *conn) Close() error {
 	return err
 }
 
-// steady is a raft connection that does not stand still in the midst of a message. Raft itself sets
-// deadlines only where it sends requests, and for a snapshot one that is practically never.
+// steady is a raft connection that times out if it stalls in the middle of a message. Raft sets deadlines only on the
+// sending side, and for a snapshot the deadline is practically infinite.
 type steady struct {
 	*conn
 	stall time.Duration
-	serve bool // the other side sends requests, this one answers
+	serve bool // this side serves requests
 
 	mu      sync.Mutex
-	write   time.Time // the deadlines that raft has set
-	partial bool      // a request has begun to come in; only the reader and the writer of answers touch it
+	write   time.Time // the write deadline set by raft
+	partial bool      // a request is partly read; used only by the serving goroutine
 }
 
 func newSteady(c *conn, stall time.Duration, serve bool) *steady {
 	return &steady{conn: c, stall: stall, serve: serve}
 }
 
-// Read has a deadline between the first byte of a request and its answer, on the side that answers:
-// raft reads the next request when it has answered the one before. Else raft's own deadline holds.
+// Read applies the stall timeout on the serving side, from the first byte of a request until the response; raft reads
+// the next request only after it has responded. On the other side raft's own deadline applies.
 func (s *steady) Read(b []byte) (int, error) {
 	if s.serve {
 		s.mu.Lock()
@@ -72,7 +71,7 @@ func (s *steady) Read(b []byte) (int, error) {
 	return n, ended(err)
 }
 
-// Write has a deadline of its own, or raft's if that is sooner.
+// Write applies the stall timeout, or raft's deadline if that is sooner.
 func (s *steady) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	s.partial = false
@@ -100,7 +99,7 @@ func (s *steady) SetWriteDeadline(t time.Time) error {
 	return s.conn.SetWriteDeadline(t)
 }
 
-// ended makes the end of a connection out of its being closed by us, which raft would log.
+// ended maps net.ErrClosed, which raft would log, to io.EOF.
 func ended(err error) error {
 	if errors.Is(err, net.ErrClosed) {
 		return io.EOF
@@ -120,7 +119,7 @@ func newFeed(addr net.Addr) *feed {
 	return &feed{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
-// deliver hands over a connection; false means that nobody takes it any more.
+// deliver passes c to Accept. It returns false if the feed is closed.
 func (f *feed) deliver(c net.Conn) bool {
 	select {
 	case f.conns <- c:

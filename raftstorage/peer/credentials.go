@@ -17,34 +17,32 @@ const (
 	RPCProtocol  = "dgate-rpc/1"
 )
 
-// Credentials are what a node shows to others, and whom it lets in. They may change while in use:
-// the next handshake sees the change, and connections stay unless the other side showed
-// a certificate that would not be accepted any more. What was used last counts: a cluster goes by
-// secrets or by files, not by both.
+// Credentials hold a node's certificate and the CAs that it trusts. They may change while in use: the next handshake
+// sees the change, and existing connections stay open unless the peer's certificate is no longer accepted. A cluster
+// uses either secrets or files; the last call to UseSecrets or UseFiles wins.
 type Credentials struct {
 	cluster, serverID string
 	now               func() time.Time
 
 	mu      sync.Mutex
-	trust   *trust // nil: nobody is trusted yet
+	trust   *trust // nil until UseSecrets or UseFiles
 	leaf    *tls.Certificate
 	made    time.Time  // when leaf was made, if we signed it
 	signer  *authority // nil with files
 	files   *files     // nil with secrets
 	problem error
-	ports   map[*Port]bool // that go by these credentials
+	ports   map[*Port]bool // that use these credentials
 }
 
-// NewCredentials makes credentials for a server of a cluster. They trust nobody, and are refused
-// by everybody, until the first UseSecrets or UseFiles.
+// NewCredentials returns credentials for a server of a cluster. Every handshake fails until UseSecrets or UseFiles is
+// called.
 func NewCredentials(cluster, serverID string) *Credentials {
 	return &Credentials{cluster: cluster, serverID: serverID, now: time.Now}
 }
 
-// UseSecrets trusts the members that know one of the secrets, and signs with the current one. To
-// change the secret of a running cluster, reload all nodes three times: with the new one as a
-// previous one, with the two swapped, and without the old one. The last step also ends the
-// connections of those who know only the old one.
+// UseSecrets trusts the members that know one of the secrets, and signs with the current one. To change the secret of a
+// running cluster, reload all nodes three times: with the new one as a previous one, with the two swapped, and without
+// the old one. The last step also closes the connections of peers that know only the old one.
 func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	if err := c.check(); err != nil {
 		return err
@@ -83,7 +81,7 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	return nil
 }
 
-// serve makes a port hear of changes, or not any more.
+// serve registers or unregisters a port for trust changes.
 func (c *Credentials) serve(p *Port, is bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,14 +94,14 @@ func (c *Credentials) serve(p *Port, is bool) {
 	}
 }
 
-// holds tells whether a peer that was accepted still would be.
+// holds reports whether an accepted peer is still trusted.
 func (c *Credentials) holds(v verified) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.trust.holds(v)
 }
 
-// tell has the ports look at their connections again. c.mu is held, which they do not need.
+// tell makes the ports recheck their connections. The caller holds c.mu, which the recheck does not need.
 func (c *Credentials) tell(t *trust) {
 	for p := range c.ports {
 		p.start(func() { p.recheck(t) })
@@ -120,7 +118,7 @@ func (c *Credentials) check() error {
 	return nil
 }
 
-// present returns what counts for a handshake that begins now.
+// present returns the trust and certificate for a new handshake, renewing or reloading them if due.
 func (c *Credentials) present() (*trust, *tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,8 +138,8 @@ func (c *Credentials) present() (*trust, *tls.Certificate, error) {
 	return c.trust, c.leaf, nil
 }
 
-// config is what one handshake goes by. The certificate is verified by us on either side, which
-// tells the peer's identity and gives errors that name the setting to look at.
+// config returns the TLS configuration for one handshake. Both sides verify the certificate in VerifyConnection, to
+// extract the peer's identity and to return errors that name the option to check.
 func (c *Credentials) config(peerIs x509.ExtKeyUsage, protocols []string, who *verified) (*tls.Config, error) {
 	t, leaf, err := c.present()
 	if err != nil {
@@ -152,7 +150,7 @@ func (c *Credentials) config(peerIs x509.ExtKeyUsage, protocols []string, who *v
 		NextProtos: protocols,
 		Time:       c.now,
 		ServerName: dnsName,
-		// Every handshake asks for certificates anew; a session would outlive the trust in a secret.
+		// No resumption: a session could outlive the trust in a secret.
 		SessionTicketsDisabled: true,
 		ClientAuth:             tls.RequireAnyClientCert,
 		InsecureSkipVerify:     true, //nolint:gosec // VerifyConnection does it, for both sides

@@ -29,36 +29,36 @@ func (p *Port) connect(ctx context.Context, address, protocol string, l *layer) 
 	dialer := net.Dialer{KeepAliveConfig: keepAliveConfig()}
 	if c.raw, err = dialer.DialContext(ctx, "tcp", address); err != nil {
 		if op, ok := errors.AsType[*net.OpError](err); ok {
-			err = op.Err // the rest of it is the address
+			err = op.Err // the wrapper only repeats the address
 		}
 		return nil, err
 	}
 	secure := tls.Client(c.raw, config)
 	c.Conn = secure
 	if !p.track(c) {
-		c.raw.Close() //nolint:errcheck // nobody to tell
+		c.raw.Close() //nolint:errcheck // best effort
 		return nil, net.ErrClosed
 	}
 	if err := c.greet(ctx, secure); err != nil {
-		c.Close() //nolint:errcheck // the other error is the one
+		c.Close() //nolint:errcheck // already failing
 		return nil, dialling(err)
 	}
 	p.mu.Lock()
 	c.settled = true
 	p.mu.Unlock()
 	if !p.cred.holds(c.peer) {
-		c.Close() //nolint:errcheck // the other error is the one
+		c.Close() //nolint:errcheck // already failing
 		return nil, errChanged()
 	}
 	return c, nil
 }
 
-// greet does the handshake and waits to be welcome.
+// greet performs the handshake and reads the peer's status byte.
 func (c *conn) greet(ctx context.Context, secure *tls.Conn) error {
 	if err := secure.HandshakeContext(ctx); err != nil {
 		return err
 	}
-	stop := context.AfterFunc(ctx, func() { c.raw.SetDeadline(time.Now()) }) //nolint:errcheck // closed, then
+	stop := context.AfterFunc(ctx, func() { c.raw.SetDeadline(time.Now()) }) //nolint:errcheck // fails only if closed
 	defer stop()
 	var first [1]byte
 	if _, err := c.Read(first[:]); err != nil {
@@ -82,7 +82,7 @@ func (c *conn) greet(ctx context.Context, secure *tls.Conn) error {
 	return nil
 }
 
-// track remembers a connection that was dialled; false means that its owner is closed.
+// track registers a dialed connection. It returns false if its port or raft layer is closed.
 func (p *Port) track(c *conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

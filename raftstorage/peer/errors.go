@@ -11,11 +11,11 @@ import (
 	"syscall"
 )
 
-// Error says that a peer could not be reached, or would not have us. Nothing was sent to it.
+// Error reports that a peer was unreachable or rejected this node. No request was sent.
 type Error struct {
-	// Address is where the peer was looked for.
+	// Address is the address that was dialed.
 	Address string
-	// Err is what went wrong.
+	// Err is the cause.
 	Err error
 }
 
@@ -25,14 +25,14 @@ func (e *Error) Error() string { return fmt.Sprintf("peer %s: %v", e.Address, e.
 // Unwrap gives the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// NotSent tells whether an error of [Port.Client] or of a raft connection's Dial means that the
-// request certainly never reached the peer. Otherwise it may have been executed.
+// NotSent reports whether an error of [Port.Client] or of a raft connection's Dial means that the request certainly
+// never reached the peer. Otherwise it may have been executed.
 func NotSent(err error) bool {
 	_, ok := errors.AsType[*Error](err)
 	return ok
 }
 
-// Why connections are refused. Log messages are limited for each of them.
+// Reasons for rejecting a connection. Logs are rate-limited per reason.
 const (
 	reasonCertificate = "certificate"
 	reasonClock       = "clock"
@@ -47,14 +47,14 @@ const (
 	reasonUs          = "refused by the peer"
 )
 
-// refusal is why one side does not want the other. The text goes on after "the peer …".
+// refusal is the reason that a connection was rejected. In text, "it" is the peer.
 type refusal struct {
 	reason string
 	text   string
 	err    error
 }
 
-// errChanged is about a handshake during which the credentials changed.
+// errChanged returns the error for a peer that lost its trust during the handshake.
 func errChanged() error {
 	return &refusal{reason: reasonSecret, text: "its certificate is no longer accepted"}
 }
@@ -62,7 +62,7 @@ func errChanged() error {
 func (r *refusal) Error() string { return r.text }
 func (r *refusal) Unwrap() error { return r.err }
 
-// accepting classifies why a handshake with somebody who came to us failed.
+// accepting classifies a failed inbound handshake.
 func accepting(err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
@@ -88,7 +88,7 @@ func accepting(err error) *refusal {
 	return &refusal{reasonOther, text, err}
 }
 
-// dialling classifies why somebody whom we dialled is not our peer.
+// dialling classifies a failed outbound handshake.
 func dialling(err error) error {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r

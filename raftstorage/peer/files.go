@@ -13,17 +13,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
 )
 
-// filesCheck is how often at most the files of an own PKI are looked at.
+// filesCheck is the minimum interval between checks for changed PKI files.
 const filesCheck = time.Second
 
-// Files are those of an own PKI, in PEM. They are read again when they change, at the next
-// handshake. Every certificate that the CA signs for server and client authentication lets its
-// owner in as a member, so the CA should sign for nothing else, or VerifyName should be set.
+// Files are the PEM files of a custom PKI. Changed files are reloaded at the next handshake. Any certificate that the
+// CA signs for server and client authentication grants membership, so either dedicate the CA to the cluster or set
+// VerifyName.
 //
-// Certificates of an own PKI need not name servers: the id of a peer is then what it says in
-// [ServerIDHeader]. One with a URI "dgate://<cluster>/node/<server id>" is bound to that.
+// These certificates need not name a server; a peer's ID is then taken from [ServerIDHeader]. A certificate with the
+// URI "dgate://<cluster>/node/<server id>" is bound to that ID.
 type Files struct {
-	// CA has the certificates of the authorities that sign those of members.
+	// CA contains the certificates of the CAs that sign member certificates.
 	CA string
 	// Cert and Key are the certificate of this node, followed by intermediate ones, and its key.
 	Cert, Key string
@@ -39,15 +39,14 @@ type files struct {
 	checked time.Time
 }
 
-// fileStamp tells whether a file changed.
+// fileStamp detects changes to a file.
 type fileStamp struct {
 	modified time.Time
 	size     int64
 }
 
-// UseFiles trusts the members that have a certificate of an own PKI. The error names the file.
-// A cluster cannot go from secrets to files while it runs: its nodes stop talking to each other
-// until all of them have changed.
+// UseFiles trusts the members that have a certificate of a custom PKI. The error names the file. A cluster cannot go
+// from secrets to files while it runs: its nodes stop talking to each other until all of them have changed.
 func (c *Credentials) UseFiles(f Files) error {
 	if err := c.check(); err != nil {
 		return err
@@ -68,7 +67,7 @@ func (c *Credentials) UseFiles(f Files) error {
 	return nil
 }
 
-// reread takes files that changed, if they are right. c.mu is held.
+// reread reloads changed files if they are valid. The caller holds c.mu.
 func (c *Credentials) reread(now time.Time) {
 	since := now.Sub(c.files.checked)
 	if since >= 0 && since < filesCheck {
@@ -173,7 +172,7 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 		t.members.AddCert(root)
 		t.roots[string(root.Raw)] = true
 	}
-	// We look at our own certificate as others will.
+	// Verify our own certificate as peers will.
 	state := tls.ConnectionState{NegotiatedProtocol: RPCProtocol}
 	for _, der := range pair.Certificate {
 		parsed, err := x509.ParseCertificate(der)

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// Identity is who a peer is, as far as its certificate says. Members trust each other: one that
-// knows the secret can make a certificate with any id.
+// Identity is a peer's identity according to its certificate. Members trust each other: any that knows the secret can
+// issue a certificate with any ID.
 type Identity struct {
 	// Cluster is the name of the cluster, always that of this node.
 	Cluster string
-	// ServerID is the id of the peer. With an own PKI, whose certificates need not name servers, it
-	// is what the peer says in the header [ServerIDHeader].
+	// ServerID is the id of the peer. With a custom PKI, whose certificates need not name servers, it is taken from the
+	// header [ServerIDHeader].
 	ServerID string
 	// Edge is always false.
 	//
@@ -25,24 +25,23 @@ type Identity struct {
 	Edge bool
 }
 
-// ServerIDHeader is the header of requests in which a node says its server id. It counts where the
-// certificate names none.
+// ServerIDHeader is the request header that carries the sender's server ID. It is used if the certificate names none.
 const ServerIDHeader = "X-DGate-Server-ID"
 
 type identityKey struct{}
 
-// From tells who calls, in a handler of a port. Elsewhere it is the zero value.
+// From returns the caller's identity in a port's handler, and the zero value elsewhere.
 func From(ctx context.Context) Identity {
 	id, _ := ctx.Value(identityKey{}).(Identity)
 	return id
 }
 
-// trust says whose certificates are accepted. It does not change.
+// trust is an immutable set of rules for accepting certificates.
 type trust struct {
 	cluster string
 	members *x509.CertPool
 	roots   map[string]bool // the certificates in members
-	own     bool            // the PKI of somebody else, whose certificates need not name the cluster
+	own     bool            // a custom PKI, whose certificates need not name the cluster
 	name    string          // with own: a DNS name, or a URI, that certificates must have
 }
 
@@ -52,18 +51,18 @@ const (
 	asClient = x509.ExtKeyUsageClientAuth
 )
 
-// verified is a peer, and why it is one.
+// verified is an authenticated peer.
 type verified struct {
 	Identity
-	roots []string // the certificates of the authorities that it was accepted for
+	roots []string // the root certificates that its chains end in
 }
 
-// holds tells whether a peer that was accepted once still would be.
+// holds reports whether an accepted peer is still trusted.
 func (t *trust) holds(v verified) bool {
 	return slices.ContainsFunc(v.roots, func(root string) bool { return t.roots[root] })
 }
 
-// identify tells who the peer of a handshake is. The usage says which side it is on.
+// identify authenticates the peer of a handshake. usage is the peer's side of the connection.
 func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now time.Time) (verified, error) {
 	if state.NegotiatedProtocol != RaftProtocol && state.NegotiatedProtocol != RPCProtocol {
 		return verified{}, &refusal{reason: reasonProtocol, text: "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol}
@@ -82,7 +81,7 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 	chains, err := leaf.Verify(options)
 	switch {
 	case err != nil:
-		if expired(err) { // which is looked at first, so it may not even be one of ours
+		if expired(err) { // Verify checks expiry first, which can hide an unknown CA
 			options.CurrentTime = leaf.NotAfter
 			if _, other := leaf.Verify(options); other != nil {
 				err = other
@@ -116,8 +115,7 @@ func ends(chains [][]*x509.Certificate) []string {
 	return roots
 }
 
-// forBoth tells whether a certificate is for both sides of a connection, as ours must be: every
-// node dials, and is dialled.
+// forBoth reports whether cert allows both server and client authentication. Every node needs both.
 func forBoth(cert *x509.Certificate) bool {
 	has := func(usage x509.ExtKeyUsage) bool {
 		return slices.Contains(cert.ExtKeyUsage, usage) || slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageAny)
@@ -125,7 +123,7 @@ func forBoth(cert *x509.Certificate) bool {
 	return len(cert.ExtKeyUsage) == 0 && len(cert.UnknownExtKeyUsage) == 0 || has(asServer) && has(asClient)
 }
 
-// checkName holds a certificate of an own PKI against the name that peers must have.
+// checkName checks a custom PKI's certificate against VerifyName.
 func (t *trust) checkName(leaf *x509.Certificate) error {
 	if t.name == "" {
 		return nil
@@ -144,8 +142,7 @@ func (t *trust) checkName(leaf *x509.Certificate) error {
 	return nil
 }
 
-// named reads the cluster and the server id from a certificate. They say nothing before it was
-// verified, but for error messages.
+// named reads the cluster and the server id from a certificate. Until it is verified, use them only in error messages.
 func named(cert *x509.Certificate) (cluster, serverID string) {
 	for _, uri := range cert.URIs {
 		if id, ok := strings.CutPrefix(uri.Path, "/node/"); ok && id != "" && uri.Scheme == "dgate" {

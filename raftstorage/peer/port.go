@@ -14,31 +14,30 @@ import (
 	"go.uber.org/zap"
 )
 
-// Options are those of a port. All of them have defaults.
+// Options configure a port. All fields have defaults.
 type Options struct {
-	// Advertise is the address that other nodes dial, as host:port; raft tells it to them. Default:
-	// where the port listens.
+	// Advertise is the address that other nodes dial, as host:port; raft sends it to them. Default: where the port
+	// listens.
 	Advertise string
-	// Handler answers RPCs. [From] tells it who calls. When the port closes, the contexts of running
-	// requests are done. Default: nothing is found.
+	// Handler serves RPCs; [From] returns the caller. Closing the port cancels the contexts of running requests.
+	// Default: respond 404.
 	Handler http.Handler
-	// Logger returns where to log; it is called for every message. Default: nowhere.
+	// Logger returns the logger; it is called for every message. Default: no logging.
 	Logger func() *zap.Logger
-	// MaxRaft is how many raft connections others may have to this port. Default: 64.
+	// MaxRaft limits inbound raft connections. Default: 64.
 	MaxRaft int
-	// MaxRPC is how many RPC connections others may have to this port; each carries many requests
-	// at once. Default: 512.
+	// MaxRPC limits inbound RPC connections, each of which multiplexes many requests. Default: 512.
 	MaxRPC int
 	// MaxPerIP is how many connections one address may have, unfinished handshakes included.
 	// Loopback addresses are exempt. Default: 32.
 	MaxPerIP int
 	// HandshakeTimeout is how long a handshake may take, on either side. Default: 5 s.
 	HandshakeTimeout time.Duration
-	// StallTimeout is how long a raft connection may stand still in the midst of a message, and an
-	// RPC connection with something to write. Default: 30 s.
+	// StallTimeout is how long a raft connection may stall in the middle of a message, or an RPC connection on a write.
+	// Default: 30 s.
 	StallTimeout time.Duration
 
-	maxHandshakes  int  // at once, of strangers. Default: 256
+	maxHandshakes  int  // concurrent inbound handshakes. Default: 256
 	countsLoopback bool // makes MaxPerIP hold for loopback addresses, in tests
 }
 
@@ -65,17 +64,15 @@ func (o Options) withDefaults() Options {
 }
 
 const (
-	// keepAlive is after how long of silence TCP asks whether the other side is still there, and
-	// how often.
+	// keepAlive is the TCP keepalive idle time and probe interval.
 	keepAlive = 10 * time.Second
-	// closeWait is how long Close waits for handlers that do not end when their context is done.
+	// closeWait is how long Close waits for handlers that ignore their context.
 	closeWait = 10 * time.Second
-	// acceptPause is for how long nothing is accepted after that failed, as it does without free
-	// file descriptors.
+	// acceptPause is the delay after a failed Accept, such as when file descriptors run out.
 	acceptPause = 100 * time.Millisecond
 )
 
-// Port is the one port of a node.
+// Port is a node's cluster port.
 type Port struct {
 	cred       *Credentials
 	options    Options
@@ -84,13 +81,13 @@ type Port struct {
 	client     *client
 	complaints complaints
 
-	ctx    context.Context // of everything that the port does; done when it closes
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	mu         sync.Mutex
 	closed     bool
-	conns      map[*conn]struct{} // accepted and dialled
+	conns      map[*conn]struct{} // accepted and dialed
 	perIP      map[netip.Addr]int
 	handshakes int
 	accepted   map[string]int // by protocol
@@ -138,9 +135,8 @@ func (p *Port) Client() *http.Client {
 	}
 }
 
-// Close closes the port and every connection that was accepted or dialled, and waits for what
-// runs on them: up to ten seconds for handlers, about which the error is then. It must not be
-// called from a handler. A second Close does nothing.
+// Close closes the port and all its connections. It waits up to ten seconds for handlers and returns an error if any
+// are still running. It must not be called from a handler. Further calls do nothing.
 func (p *Port) Close() error {
 	p.mu.Lock()
 	if p.closed {
@@ -155,7 +151,7 @@ func (p *Port) Close() error {
 	p.cancel()
 	err := p.listener.Close()
 	if raft != nil {
-		raft.Close() //nolint:errcheck // has none
+		raft.Close() //nolint:errcheck // never fails
 	}
 	p.client.close()
 	p.server.close()
@@ -176,13 +172,12 @@ func (p *Port) Close() error {
 	return err
 }
 
-// recheck ends the connections of those who are not trusted any more. New requests go over new
-// connections, so that no others are cut off when their peers stop trusting what this node showed
-// before.
+// recheck closes the connections of peers that are no longer trusted. New requests use new connections, so that they
+// are not cut off when a peer stops trusting this node's previous certificate.
 func (p *Port) recheck(t *trust) {
 	p.client.renew()
 	p.closeConns(func(c *conn) bool {
-		ours := !c.counted && c.layer == nil // ends with its last request
+		ours := !c.counted && c.layer == nil // outbound RPC; closes after its last request
 		return c.settled && !ours && !t.holds(c.peer)
 	})
 }
@@ -197,7 +192,7 @@ func (p *Port) closeConns(meant func(*conn) bool) {
 	}
 	p.mu.Unlock()
 	for _, c := range conns {
-		c.Close() //nolint:errcheck // nobody to tell
+		c.Close() //nolint:errcheck // best effort
 	}
 }
 
@@ -218,7 +213,7 @@ func (p *Port) acceptLoop() {
 		}
 		c, err := p.admit(raw)
 		if err != nil {
-			raw.Close() //nolint:errcheck // nobody to tell
+			raw.Close() //nolint:errcheck // best effort
 			p.complain(raw, err)
 			continue
 		}
@@ -226,7 +221,7 @@ func (p *Port) acceptLoop() {
 	}
 }
 
-// admit counts a connection that has just come in.
+// admit checks the limits for a new inbound connection and counts it.
 func (p *Port) admit(raw net.Conn) (*conn, error) {
 	c := &conn{port: p, raw: raw, Conn: raw}
 	if from, err := netip.ParseAddrPort(raw.RemoteAddr().String()); err == nil {
@@ -253,13 +248,13 @@ func (p *Port) admit(raw net.Conn) (*conn, error) {
 	return c, nil
 }
 
-// receive does the handshake and gives the connection to whom it is for.
+// receive performs the handshake and hands the connection to raft or the RPC server.
 func (p *Port) receive(c *conn) {
 	err := p.welcome(c)
 	if err == nil {
 		return
 	}
-	c.Close() //nolint:errcheck // nobody to tell
+	c.Close() //nolint:errcheck // best effort
 	if p.ctx.Err() == nil {
 		p.complain(c.raw, err)
 	}
@@ -300,17 +295,17 @@ func (p *Port) welcome(c *conn) error {
 	return nil
 }
 
-// answer is the first byte that the side that was dialled sends after the handshake. Only with it
-// does the other side know that its certificate was accepted, too.
+// answer is the status byte that the server sends after the handshake. Only then does the client know that its own
+// certificate was accepted.
 type answer byte
 
 const (
-	answerWelcome answer = 'W' // go on
+	answerWelcome answer = 'W' // accepted
 	answerFull    answer = 'F' // there are too many connections for this protocol
-	answerAbsent  answer = 'A' // nobody takes connections for this protocol now
+	answerAbsent  answer = 'A' // this protocol is not being served
 )
 
-// settle counts a connection that did its handshake, and tells whom to give it to.
+// settle counts a connection after its handshake and returns the function that delivers it.
 func (p *Port) settle(c *conn) (answer, func(net.Conn) bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -16,16 +16,15 @@ type layer struct {
 	cancel context.CancelFunc
 }
 
-// advertised is the address that others know a node by.
+// advertised is the address that peers dial.
 type advertised string
 
 func (advertised) Network() string  { return "tcp" }
 func (a advertised) String() string { return string(a) }
 
-// Raft opens the stream layer for a raft.NetworkTransport. Without one, raft connections are turned
-// away. Each call opens a new layer and closes the one before; closing it closes its
-// connections, both those that were accepted and those that were dialled, which the transport does
-// not do.
+// Raft opens the stream layer for a raft.NetworkTransport. Without one, raft connections are rejected. Each call opens
+// a new layer and closes the previous one; closing it closes its connections, both those that were accepted and those
+// that were dialed, which the transport does not do.
 func (p *Port) Raft() raft.StreamLayer {
 	var addr net.Addr = advertised(p.options.Advertise)
 	if p.options.Advertise == "" {
@@ -41,10 +40,10 @@ func (p *Port) Raft() raft.StreamLayer {
 	}
 	p.mu.Unlock()
 	if before != nil {
-		before.Close() //nolint:errcheck // has none
+		before.Close() //nolint:errcheck // never fails
 	}
 	if closed {
-		l.Close() //nolint:errcheck // has none
+		l.Close() //nolint:errcheck // never fails
 	}
 	return l
 }
@@ -66,7 +65,7 @@ func (l *layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Con
 // Close implements net.Listener.
 func (l *layer) Close() error {
 	l.cancel()
-	l.feed.Close() //nolint:errcheck // has none
+	l.feed.Close() //nolint:errcheck // never fails
 	l.port.mu.Lock()
 	if l.port.raft == l {
 		l.port.raft = nil

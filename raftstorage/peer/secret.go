@@ -22,8 +22,8 @@ const (
 	redacted      = "**redacted**"
 )
 
-// The cost of trying one passphrase, as RFC 9106 recommends it where memory is scarce. It is part
-// of the derivation: with another cost, nodes no longer understand each other.
+// The Argon2id parameters that RFC 9106 recommends for memory-constrained environments. They are part of the key
+// derivation: nodes with different parameters cannot authenticate each other.
 const (
 	argonTime    = 3
 	argonMemory  = 64 << 10 // KiB
@@ -44,18 +44,17 @@ func NewSecret() *Secret {
 	key := make([]byte, secretSize)
 	for {
 		rand.Read(key) //nolint:errcheck // never fails, by contract
-		// One in a thousand has no digit, say, and would be read as a passphrase.
+		// About one in a thousand lacks a character class, such as digits, and would parse as a passphrase.
 		if s, err := ParseSecret(base64.RawURLEncoding.EncodeToString(key)); err == nil && bytes.Equal(s.key, key) {
 			return s
 		}
 	}
 }
 
-// ParseSecret reads a secret: at least 32 bytes as hexadecimal or base64, or else a passphrase of
-// at least 16 characters, which is stretched with argon2id. Space around it does not count. What
-// looks like a key that lost a few characters is refused, because it would do as a passphrase. The
-// error does not repeat the text. Whoever reaches the port of a node can try passphrases offline, so
-// random bytes are better.
+// ParseSecret reads a secret: at least 32 bytes as hexadecimal or base64, or else a passphrase of at least 16
+// characters, which is stretched with argon2id. Surrounding whitespace is ignored. Text that looks like a truncated key
+// is rejected, because it would otherwise pass as a passphrase. The error does not repeat the text. Anyone who can
+// reach a node's port can try passphrases offline, so random bytes are better.
 func ParseSecret(text string) (*Secret, error) {
 	text = strings.TrimSpace(text)
 	digits := strings.TrimRight(text, "=")
@@ -93,8 +92,8 @@ func isHex(text string) bool {
 	return text != "" && strings.Trim(text, decimals+"abcdefABCDEF") == ""
 }
 
-// isBase64 tells whether text can have been made by an encoder from random bytes. Words written
-// without a space are no such text: they lack digits or capitals, and are stretched.
+// isBase64 reports whether text looks like base64 of random bytes. Words run together do not, as they lack digits or
+// capitals, and are treated as a passphrase.
 func isBase64(text string) bool {
 	return strings.Trim(text, decimals+lowers+uppers+"+/-_") == "" &&
 		strings.ContainsAny(text, decimals) && strings.ContainsAny(text, lowers) && strings.ContainsAny(text, uppers)
@@ -110,18 +109,17 @@ func decodeBase64(text string) ([]byte, error) {
 // Text is the secret as [ParseSecret] reads it, for a file or a token. It is not redacted.
 func (s *Secret) Text() string { return s.text }
 
-// Derive gives the key for one purpose in one cluster, by HKDF-SHA256. The label says which, such
-// as "dgate/kek/v1". For a passphrase, the first call for a cluster takes about a tenth of a
-// second and 64 MiB.
+// Derive returns the key for one purpose in one cluster, by HKDF-SHA256. The label says which, such as "dgate/kek/v1".
+// For a passphrase, the first call for a cluster takes about a tenth of a second and 64 MiB.
 func (s *Secret) Derive(cluster, label string) [32]byte {
 	key, err := hkdf.Key(sha256.New, s.root(cluster), []byte(cluster), label, 32)
 	if err != nil { // only for more than 8,160 bytes, or in a FIPS mode for a short root
 		key = nil
 	}
-	return [32]byte(key) // rather stops the program than to go on with a known key
+	return [32]byte(key) // panics rather than continue with a known key
 }
 
-// root is where the keys for a cluster are derived from.
+// root returns the input key material for a cluster.
 func (s *Secret) root(cluster string) []byte {
 	if s.key != nil {
 		return s.key

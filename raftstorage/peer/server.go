@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// The bounds of HTTP/2, per connection. Pings notice within five seconds that the other side is
-// gone; a snapshot that is being sent and not read must not hold up everything else.
+// Per-connection HTTP/2 limits. Pings detect a dead peer within five seconds, and a stalled snapshot stream must not
+// block the other streams.
 const (
 	maxStreams   = 1000
 	maxHeader    = 64 << 10
 	maxFrame     = 256 << 10
 	streamWindow = 1 << 20
-	connWindow   = 4<<20 - 1 // the most that net/http takes
+	connWindow   = 4<<20 - 1 // the maximum that net/http accepts
 	pingAfter    = 3 * time.Second
 	pingTimeout  = 2 * time.Second
 	serverIdle   = 5 * time.Minute
@@ -37,15 +37,15 @@ func http2Config(stall time.Duration) *http.HTTP2Config {
 	}
 }
 
-// onlyHTTP2 is HTTP/2 from the first byte on. To net/http our connections are not encrypted, as
-// they bring their own TLS with its own protocol names.
+// onlyHTTP2 selects HTTP/2 with prior knowledge. To net/http the connections are unencrypted, because we do TLS
+// ourselves with our own ALPN protocols.
 func onlyHTTP2() *http.Protocols {
 	p := new(http.Protocols)
 	p.SetUnencryptedHTTP2(true)
 	return p
 }
 
-// server answers the RPCs of a port.
+// server serves the RPCs of a port.
 type server struct {
 	port *Port
 	feed *feed
@@ -88,7 +88,7 @@ func newServer(p *Port) *server {
 	return s
 }
 
-// ServeHTTP says who calls, and counts what runs.
+// ServeHTTP attaches the caller's identity and tracks running requests.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	if s.closed {
@@ -113,10 +113,10 @@ func (s *server) close() {
 	s.http.Close() //nolint:errcheck // closes the feed, which has no errors, and connections
 }
 
-// serverLog is where net/http writes what nobody else can be told, such as that a handler panicked.
+// serverLog is the error log of net/http, which reports handler panics, for example.
 type serverLog Port
 
-// lostCaller is what it writes when a node that has called was cut off: its cluster says so better.
+// lostCaller is what net/http logs when a peer is cut off. It is dropped, because the cluster logs that more clearly.
 const lostCaller = "timeout waiting for PING response"
 
 func (l *serverLog) Write(b []byte) (int, error) {

@@ -17,7 +17,7 @@ const tokenPrefix = "dgate1"
 type Token struct {
 	// Cluster is the name of the cluster.
 	Cluster string
-	// Secret is the text of its secret, which makes the token as secret.
+	// Secret is the text of its secret, so the token is secret too.
 	Secret string
 	// Addresses are those of members, as host:port.
 	Addresses []string
@@ -68,9 +68,8 @@ func (t Token) String() string {
 	), ":")
 }
 
-// CheckName says what is wrong with the name of a cluster. It becomes a part of certificates, so
-// it has 1 to 63 letters, digits, hyphens, underscores and dots, and begins and ends with a letter
-// or digit.
+// CheckName validates the name of a cluster. It becomes a part of certificates, so it has 1 to 63 letters, digits,
+// hyphens, underscores and dots, and begins and ends with a letter or digit.
 func CheckName(cluster string) error {
 	const alphanumeric = decimals + lowers + uppers
 	ok := cluster != "" && len(cluster) <= 63 &&

@@ -18,7 +18,7 @@ const (
 	compactTx   = 4 << 20   // bytes per transaction while copying
 )
 
-// wasteful tells a file that is worth rewriting.
+// wasteful reports whether a file is worth compacting.
 func wasteful(r boltfile.Report, size int64) bool { return r.Size > size && r.Used < r.Size/2 }
 
 // compactLog rewrites raft.db and returns the old file, which keeps other processes out until the

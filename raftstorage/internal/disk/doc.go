@@ -1,3 +1,3 @@
-// Package disk has the files of a node but for its state: the log of raft, its snapshots, and the lock of
-// the data directory. Raft panics when they fail: begin with guard.go, which stands in between.
+// Package disk manages a node's files other than its state: the raft log, snapshots and the data directory lock. Raft
+// panics on storage errors; start with [RetryingStore], which prevents that.
 package disk

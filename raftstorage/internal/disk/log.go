@@ -22,28 +22,27 @@ import (
 type Dir struct {
 	Path   string
 	Logger func() *zap.Logger
-	// CompactSize is from what size on raft.db is compacted.
+	// CompactSize is the size above which raft.db is compacted.
 	CompactSize int64
 }
 
 func (d Dir) path(name string) string { return filepath.Join(d.Path, name) }
 
-// Names in it.
+// Names in the data directory.
 const (
 	LogFile     = "raft.db"
 	LockFile    = "node.lock"
 	SnapshotDir = "snapshots"
 )
 
-// Log is an open raft.db. The lock that keeps other processes out is that
-// of raft.db; node.lock only says whose it is.
+// Log is an open raft.db. The lock that keeps other processes out is that of raft.db; node.lock only names the holder.
 type Log struct {
 	*raftboltdb.BoltStore
 	info os.FileInfo
 	dir  Dir
 }
 
-// Moved tells whether the file is not at its place any more, and why if that is known.
+// Moved reports whether raft.db was removed or replaced, with the error from os.Stat if there is one.
 func (f *Log) Moved() (moved bool, err error) {
 	info, err := os.Stat(f.dir.path(LogFile))
 	return err != nil || !os.SameFile(info, f.info), err
@@ -60,7 +59,7 @@ func LogOptions(readOnly bool) *bolt.Options {
 	}
 }
 
-// OpenLog opens raft.db, alone. Nothing in the directory is changed before it is ours.
+// OpenLog opens raft.db exclusively. No file in the directory is changed before the lock is held.
 func OpenLog(d Dir) (*Log, error) {
 	if err := os.MkdirAll(d.Path, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
@@ -97,8 +96,7 @@ func OpenLog(d Dir) (*Log, error) {
 	return &Log{opened, info, d}, nil
 }
 
-// openBolt opens raft.db. One that was begun and not finished is not left behind: it would look
-// like a damaged one.
+// openBolt opens raft.db. A new file that a full disk left incomplete is removed, because it would look damaged.
 func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
 	err = Safely(func() error {
 		opened, err = raftboltdb.New(raftboltdb.Options{Path: d.path(LogFile), BoltOptions: LogOptions(false)})
@@ -116,7 +114,7 @@ func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
 	return opened, nil
 }
 
-// isTimeout tells that somebody else has the lock of a database.
+// isTimeout reports whether err means that another process holds the database lock.
 func isTimeout(err error) bool { return err != nil && strings.Contains(err.Error(), "timeout") }
 
 // checkLog verifies raft.db before bbolt trusts it. It holds the shared lock meanwhile, so that
@@ -147,12 +145,12 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 	return report, errors.Join(err, shared.Close())
 }
 
-// DamagedLog says what can be done; the log is the one thing that nothing here can rebuild.
+// DamagedLog wraps err with the remedy. The log is the only file that cannot be rebuilt locally.
 func (d Dir) DamagedLog(err error) error {
 	return Damaged(fmt.Errorf("%s is damaged and was left as it is; restore the data directory from a backup: %w", d.path(LogFile), err))
 }
 
-// Close gives the directory back.
+// Close closes the log and releases the directory.
 func (f *Log) Close() error {
 	var removed error
 	if err := os.Remove(f.dir.path(LockFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -161,7 +159,7 @@ func (f *Log) Close() error {
 	return errors.Join(removed, f.BoltStore.Close())
 }
 
-// writeLock says who we are, for the message of a process that comes later; if there is space.
+// writeLock writes the PID file, for the error message of a second process. A full disk is not an error.
 func writeLock(d Dir) error {
 	text := fmt.Sprintf("%d %s\n", os.Getpid(), time.Now().UTC().Format(time.RFC3339))
 	err := atomicfile.Write(d.path(LockFile), []byte(text), false)
@@ -175,7 +173,7 @@ func writeLock(d Dir) error {
 	return nil
 }
 
-// inUseError names the process that has the directory, if it left its name.
+// inUseError names the process that holds the directory, if the PID file does.
 func inUseError(d Dir) error {
 	text, _ := os.ReadFile(d.path(LockFile)) // without it the message is shorter
 	pid, since, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
@@ -185,12 +183,12 @@ func inUseError(d Dir) error {
 	return fmt.Errorf("the data directory %s is in use by process %s, since %s: stop it, or set another data_dir", d.Path, pid, since)
 }
 
-// DamageError is what is wrong with a data directory that this server cannot go on with. What the other
-// members of its cluster have is as good: it can set its files aside and join them as a new server.
+// DamageError reports a data directory that this server cannot run on. A cluster member can move its files aside and
+// rejoin as a new server, because its peers have the same data.
 type DamageError struct{ err error }
 
 func (d *DamageError) Error() string { return d.err.Error() }
 func (d *DamageError) Unwrap() error { return d.err }
 
-// Damaged marks an error as such.
+// Damaged wraps err in a [DamageError].
 func Damaged(err error) error { return &DamageError{err} }

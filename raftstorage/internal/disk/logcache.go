@@ -22,8 +22,8 @@ type LogCache struct {
 
 func NewLogCache(logs raft.LogStore) *LogCache { return &LogCache{LogStore: logs} }
 
-// IsMonotonic implements raft.MonotonicLogStore: when a snapshot replaces what a log has, all of
-// it goes, and no gap is left.
+// IsMonotonic implements raft.MonotonicLogStore: raft then deletes the whole log when it installs a snapshot, leaving
+// no gap.
 func (c *LogCache) IsMonotonic() bool { return true }
 
 // GetLog implements raft.LogStore.
@@ -41,7 +41,7 @@ func (c *LogCache) GetLog(index uint64, entry *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (c *LogCache) StoreLog(entry *raft.Log) error { return c.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs implements raft.LogStore. Only what is in the file is kept.
+// StoreLogs implements raft.LogStore. Entries are cached only after they are written.
 func (c *LogCache) StoreLogs(entries []*raft.Log) error {
 	if err := c.LogStore.StoreLogs(entries); err != nil {
 		return err

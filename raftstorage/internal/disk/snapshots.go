@@ -17,8 +17,8 @@ import (
 // snapshotsKept is how many raft keeps.
 const snapshotsKept = 2
 
-// Snapshots is raft's snapshot store, with private files and without those that are damaged:
-// raft takes the newest one for granted.
+// Snapshots wraps raft's snapshot store. It makes the files private and hides damaged snapshots, because raft trusts
+// the newest one.
 type Snapshots struct {
 	raft.SnapshotStore
 	dir string // "" in memory
@@ -27,7 +27,7 @@ type Snapshots struct {
 	hidden []string
 }
 
-// OpenSnapshots opens those of a directory; raft logs to log.
+// OpenSnapshots opens the snapshot store in d; raft logs to log.
 func OpenSnapshots(d Dir, log hclog.Logger) (*Snapshots, error) {
 	dir := d.path(SnapshotDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -67,7 +67,7 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return slices.DeleteFunc(list, func(m *raft.SnapshotMeta) bool { return slices.Contains(s.hidden, m.ID) }), err
 }
 
-// Create implements raft.SnapshotStore. The files raft made are made private.
+// Create implements raft.SnapshotStore. It makes the new files private.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(version, index, term, conf, confIndex, trans)
 	if err != nil || s.dir == "" {
@@ -95,8 +95,8 @@ func makePrivate(dir string) error {
 	return nil
 }
 
-// Header reads what a snapshot is of. Its index can be lower than that of raft's own
-// description, which counts entries that the state never sees.
+// Header reads a snapshot's header. Its index can be lower than that in raft's metadata, which counts entries that the
+// state never sees.
 func (s *Snapshots) Header(id string) (state.SnapshotHeader, error) {
 	_, r, err := s.Open(id)
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 
 // Host is a server that forms a cluster with others.
 type Host interface {
-	// Self is this server, and how many form the cluster (option expect).
+	// Self returns this server and the number of servers to bootstrap with (option expect).
 	Self() (self Server, expect int)
-	// Cluster is the id of the cluster that this server is in, or "", and whether it has members.
+	// Cluster returns this server's cluster ID, or "", and whether it has a raft configuration.
 	Cluster() (id string, member bool)
-	// Call has another server run one of [Methods]. The error has the code conflict if that refuses.
+	// Call calls one of [Methods] on another server. A rejection has the code conflict.
 	Call(ctx context.Context, address, method string, in, out any) error
-	// Begin makes this server the first of a new cluster, between [Pledge.Begin]. It need not wait for that.
+	// Begin bootstraps the proposed cluster on this server, inside [Pledge.Begin]. It may do so asynchronously.
 	Begin(Proposal) error
 }
 
@@ -26,23 +26,23 @@ type Host interface {
 type Bootstrapper struct {
 	host   Host
 	pledge *Pledge
-	failed int // rounds in which somebody could not be asked for its promise
+	failed int // rounds in which a promise could not be collected
 }
 
-// New makes a bootstrapper of a server that has made these promises.
+// New returns a Bootstrapper for host, whose promises are kept in pledge.
 func New(host Host, pledge *Pledge) *Bootstrapper { return &Bootstrapper{host: host, pledge: pledge} }
 
-// Sight is what a server sees behind its join list.
+// Sight is the result of querying the join list.
 type Sight struct {
-	Waiting []Server // those without a cluster
+	Waiting []Server // servers without a cluster
 	Exists  string   // a cluster that another server is in, or ""
 	Listed  int      // how many servers the join list has, this one included
 }
 
-// patience is in how many rounds a promise is asked for before the proposal is given up.
+// patience is the number of failed rounds after which a proposal is withdrawn.
 const patience = 4
 
-// fate is what became of a proposal.
+// fate is the status of a proposal.
 type fate struct {
 	// State is open, gone or formed.
 	State string `json:"state"`
@@ -55,13 +55,14 @@ const (
 	fateFormed = "formed"
 )
 
-// Round goes one step on. It says what it waits for, or "" when the cluster has begun. One goroutine calls it.
+// Round runs one step of the protocol. It returns what it is waiting for, or "" once a cluster exists. It is not safe
+// for concurrent use.
 func (f *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
 	held := f.pledge.Promises().Promised
 	self, _ := f.host.Self()
 	switch {
 	case held == nil && seen.Exists != "":
-		return "", nil // it asks to be let in there
+		return "", nil // the caller joins that cluster
 	case held != nil && held.Proposer == self.ID && seen.Exists != "" && seen.Exists != held.Cluster:
 		return fmt.Sprintf("cluster %s already exists; not bootstrapping another", seen.Exists), f.withdraw(ctx, *held)
 	case held == nil:
@@ -81,12 +82,11 @@ func (f *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
 	return f.ask(ctx, *held, seen.Waiting)
 }
 
-// choose picks who forms the cluster: the lowest ids of those who are there. Who is not the
-// lowest waits for that one.
+// choose picks the reachable servers with the lowest IDs. Only the lowest proposes; the others get a reason to wait.
 func (f *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
 	self, expect := f.host.Self()
 	all := append([]Server{self}, seen.Waiting...)
-	all = slices.DeleteFunc(all, func(s Server) bool { return s.Address == "" }) // it is only just starting
+	all = slices.DeleteFunc(all, func(s Server) bool { return s.Address == "" }) // still starting
 	slices.SortFunc(all, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
 	all = slices.CompactFunc(all, func(a, b Server) bool { return a.ID == b.ID })
 	if len(all) < expect {
@@ -102,7 +102,7 @@ func (f *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
 	return all[:expect], ""
 }
 
-// collect asks all servers of our proposal for their promise, and begins the cluster with all.
+// collect requests a promise from each server of our proposal, and bootstraps once it has all of them.
 func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) {
 	var missing []string
 	self, _ := f.host.Self()
@@ -125,7 +125,7 @@ func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) 
 	}
 	why := "the cluster is not formed yet: " + strings.Join(missing, "; ")
 	if ctx.Err() != nil {
-		return why, nil // this server is being restarted, and says nothing about the others
+		return why, nil // our own restart is not a failure of the others
 	}
 	if f.failed++; f.failed < patience {
 		return why, nil
@@ -134,8 +134,8 @@ func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) 
 	return why, f.withdraw(ctx, p)
 }
 
-// withdraw gives a proposal of ours up, for ever, and then frees those who promised. One that
-// does not hear it asks by itself. A proposal that is being begun is not given up.
+// withdraw permanently abandons our proposal and releases the servers that promised. One that misses the release finds
+// out through ask. A proposal that is already being bootstrapped cannot be withdrawn.
 func (f *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
 	if err := f.pledge.release(p.Cluster); err != nil {
 		return err
@@ -149,7 +149,7 @@ func (f *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
 	return nil
 }
 
-// ask asks the proposer that we have promised something whether it still wants it.
+// ask checks whether the proposal that we promised is still open, and drops the promise if it was withdrawn.
 func (f *Bootstrapper) ask(ctx context.Context, p Proposal, waiting []Server) (string, error) {
 	proposer, _ := p.find(p.Proposer)
 	for _, w := range waiting {
@@ -169,17 +169,17 @@ func (f *Bootstrapper) ask(ctx context.Context, p Proposal, waiting []Server) (s
 	return why, nil
 }
 
-// What servers ask each other.
+// The bootstrap RPCs.
 const (
-	methodPromise = "promise" // to be in the cluster of a proposal and in no other
-	methodRelease = "release" // from a promise: the proposal was given up
-	methodFate    = "fate"    // what became of a proposal
+	methodPromise = "promise" // promise to join the proposed cluster and no other
+	methodRelease = "release" // the proposal was withdrawn
+	methodFate    = "fate"    // query a proposal's status
 )
 
-// Methods are the requests that [Bootstrapper.Answer] answers. Their body is a [Proposal].
+// Methods returns the RPC names that [Bootstrapper.Answer] handles. Their body is a [Proposal].
 func Methods() []string { return []string{methodPromise, methodRelease, methodFate} }
 
-// Answer answers a request of server from.
+// Answer handles a request from the server with the ID from.
 func (f *Bootstrapper) Answer(method, from string, p Proposal) (any, error) {
 	switch {
 	case method == methodFate:
@@ -192,7 +192,7 @@ func (f *Bootstrapper) Answer(method, from string, p Proposal) (any, error) {
 	return struct{}{}, f.agree(p)
 }
 
-// agree answers the request for a promise.
+// agree handles a request for a promise.
 func (f *Bootstrapper) agree(asked Proposal) error {
 	self, expect := f.host.Self()
 	mine, ok := asked.find(self.ID)
@@ -200,7 +200,7 @@ func (f *Bootstrapper) agree(asked Proposal) error {
 	bound := f.pledge.Bound(id)
 	switch {
 	case member && bound == asked.Cluster:
-		return nil // it has begun: the question comes late
+		return nil // a late request for the cluster that we are in
 	case member:
 		return resource.Errorf(resource.Conflict, "this server is in cluster %s", bound)
 	case !ok:
@@ -214,8 +214,8 @@ func (f *Bootstrapper) agree(asked Proposal) error {
 	return f.pledge.promise(asked)
 }
 
-// fateOf answers the question what became of a proposal of ours. In which cluster this server is, is asked
-// last, because a promise is forgotten when it is kept.
+// fateOf returns the status of our own proposal. It reads the promise before the cluster ID, because the promise is
+// deleted once the cluster exists.
 func (f *Bootstrapper) fateOf(asked Proposal) (fate, error) {
 	held := f.pledge.Promises().Promised
 	if self, _ := f.host.Self(); asked.Proposer != self.ID {

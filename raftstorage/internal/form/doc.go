@@ -1,6 +1,6 @@
-// Package form begins a cluster of several servers that have none, and never two clusters.
+// Package form bootstraps exactly one cluster from several new servers.
 //
-// The server with the lowest id proposes a list of servers. Each of them promises on its disk to be in no other
-// cluster ([Pledge]). With all promises the proposer alone begins the cluster. Read [Bootstrapper.Round] first.
-// What the package needs of a server is the interface [Host].
+// The server with the lowest ID proposes a list of servers. Each of them durably promises to join no other cluster
+// ([Pledge]). Once it has all promises, the proposer alone bootstraps the cluster. Start with [Bootstrapper.Round]. A
+// server provides the [Host] interface.
 package form

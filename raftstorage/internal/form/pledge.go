@@ -14,17 +14,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// File is the name of the file with what a server has promised before it was in a cluster.
+// File is the name of the file that stores a server's [Promises].
 const File = "pledge"
 
-// Server is one of those who are to form a cluster.
+// Server is a participant in a bootstrap.
 type Server struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
 }
 
-// Proposal is a cluster that is to be formed. Only the proposer ever begins it, and only when all
-// of its servers have promised to be in no other.
+// Proposal is a cluster that is to be formed. Only the proposer ever bootstraps it, and only when all of its servers
+// have promised to be in no other.
 type Proposal struct {
 	// Cluster is the id that the cluster will have.
 	Cluster string `json:"cluster"`
@@ -44,17 +44,17 @@ func (p *Proposal) find(id string) (Server, bool) {
 	return p.Servers[i], true
 }
 
-// Promises are what a server must not forget.
+// Promises are the commitments that must survive a restart.
 type Promises struct {
-	// Number is that of the last proposal of its own.
+	// Number is the number of this server's last proposal.
 	Number uint64 `json:"number,omitempty"`
 	// Promised is the proposal that it has agreed to, or nil.
 	Promised *Proposal `json:"promised,omitempty"`
-	// Joining is the id of the cluster that it has asked to be let in, or "".
+	// Joining is the id of the cluster that it has asked to join, or "".
 	Joining string `json:"joining,omitempty"`
-	// Dropping is whether this server is forgetting the cluster that it began alone.
+	// Dropping is true while this server discards its own one-node cluster.
 	Dropping bool `json:"dropping,omitempty"`
-	// Recovering is the new id of the cluster that this server goes on with alone, or "".
+	// Recovering is the new cluster ID of a pending recovery, or "".
 	Recovering string `json:"recovering,omitempty"`
 }
 
@@ -71,13 +71,13 @@ func (v Promises) Cluster() string {
 	return ""
 }
 
-// Pledge keeps the promises of a server, on the disk before anybody is told of them.
+// Pledge stores a server's promises. Each is synced to disk before a peer learns of it.
 type Pledge struct {
 	path string // "" in memory
 
 	mu       sync.Mutex
 	promises Promises
-	begun    string // the proposal that this process begins: it is too late to give it up
+	begun    string // the proposal being bootstrapped, which can no longer be withdrawn
 }
 
 // Open reads the promises of a server, if it has made any; with path "" they are kept in memory.
@@ -99,21 +99,21 @@ func Open(path string) (*Pledge, error) {
 	return p, nil
 }
 
-// Promises are those that count now.
+// Promises returns the current promises.
 func (p *Pledge) Promises() Promises {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.promises
 }
 
-// Bound is the cluster that a server is in, or has promised to be in, or "". The id is that of the cluster in its
-// state: one that is being recovered gets another.
+// Bound returns the cluster that this server is in or has promised to join, or "". id is the cluster ID in its state,
+// which a pending recovery overrides.
 func (p *Pledge) Bound(id string) string {
 	v := p.Promises()
 	return cmp.Or(v.Recovering, id, v.Cluster())
 }
 
-// Change replaces the promises by what fn makes of them. An error of fn is returned and changes nothing.
+// Change updates the promises with fn and persists them. If fn fails, nothing changes and its error is returned.
 func (p *Pledge) Change(fn func(*Promises) error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,7 +134,7 @@ func (p *Pledge) Change(fn func(*Promises) error) error {
 	return nil
 }
 
-// promise agrees to a proposal, or says to what else this server is bound.
+// promise accepts a proposal, or returns a conflict if this server is bound to another cluster.
 func (p *Pledge) promise(asked Proposal) error {
 	return p.Change(func(v *Promises) error {
 		if v.Joining != "" {
@@ -163,8 +163,8 @@ func (p *Pledge) propose(self string, servers []Server) (made Proposal, err erro
 	return made, err
 }
 
-// Begin runs fn, which begins the cluster of a proposal of our own, unless that was given up. From
-// then on it cannot be given up any more: fn can have failed halfway.
+// Begin runs fn to bootstrap our own proposal, unless that was withdrawn. From then on it cannot be withdrawn, because
+// fn may have failed halfway.
 func (p *Pledge) Begin(cluster string, fn func() error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -175,7 +175,7 @@ func (p *Pledge) Begin(cluster string, fn func() error) error {
 	return fn()
 }
 
-// release forgets the promise to a cluster that its proposer has given up.
+// release drops the promise to a withdrawn proposal.
 func (p *Pledge) release(cluster string) error {
 	if held := p.Promises().Promised; held == nil || held.Cluster != cluster {
 		return nil
@@ -191,7 +191,7 @@ func (p *Pledge) release(cluster string) error {
 	})
 }
 
-// Join binds this server to a cluster that it asks to be let in.
+// Join binds this server to a cluster that it is about to join.
 func (p *Pledge) Join(cluster string) error {
 	v := p.Promises()
 	if v.Joining == cluster || v.Promised != nil && v.Promised.Cluster == cluster {
@@ -206,7 +206,7 @@ func (p *Pledge) Join(cluster string) error {
 	})
 }
 
-// Refused forgets that this server asked a cluster to be let in: it has said no.
+// Refused undoes Join after the cluster has rejected this server.
 func (p *Pledge) Refused(cluster string) error {
 	if p.Promises().Joining != cluster {
 		return nil
@@ -214,7 +214,7 @@ func (p *Pledge) Refused(cluster string) error {
 	return p.Change(func(v *Promises) error { v.Joining = ""; return nil })
 }
 
-// ForgetRecovery forgets a recovery that did not happen, also if that cannot be written.
+// ForgetRecovery discards a recovery that did not happen. It takes effect in memory even if the write fails.
 func (p *Pledge) ForgetRecovery() error {
 	err := p.Change(func(v *Promises) error { v.Recovering = ""; return nil })
 	p.mu.Lock()
@@ -223,7 +223,7 @@ func (p *Pledge) ForgetRecovery() error {
 	return err
 }
 
-// Kept forgets all promises: the server is in its cluster.
+// Kept clears all promises once the server is in its cluster.
 func (p *Pledge) Kept() error {
 	if v := p.Promises(); v.Cluster() == "" {
 		return nil
@@ -234,7 +234,7 @@ func (p *Pledge) Kept() error {
 	})
 }
 
-// NewID is an id for a cluster: a random UUID.
+// NewID returns a new cluster ID, a random UUID.
 func NewID() string {
 	b := make([]byte, 16)
 	rand.Read(b) //nolint:errcheck // never fails, by contract

@@ -1,6 +1,6 @@
-// Package lock has the locks of a cluster, and jobs that are done once. They are records in the
-// replicated state: a lock needs the session of the node that holds it, and ends with that.
+// Package lock implements cluster-wide locks and run-once jobs as records in the replicated state. A lock belongs to
+// the session of the node that holds it and ends with that session.
 //
-// Read lock.go first, then session.go (how a node says that it lives) and expiry.go (how the leader ends
-// those that are gone). What the package needs of the store is the interface [Group].
+// Start with lock.go, then session.go (how a node renews its session) and expiry.go (how the leader expires sessions).
+// The store provides the [Group] interface.
 package lock

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// settle gives back what doubtful attempts have got.
+// settle releases locks that were acquired by attempts with an unknown outcome.
 func (l *Manager) settle(ctx context.Context, s *session) {
 	for attempt, d := range s.doubts() {
 		rec, found, err := l.look(d.name)
@@ -18,7 +18,7 @@ func (l *Manager) settle(ctx context.Context, s *session) {
 				return
 			}
 			s.resolve(attempt)
-		} else if time.Since(d.since) > l.timing.TTL { // until then it may yet come
+		} else if time.Since(d.since) > l.timing.TTL { // until then it may still be applied
 			s.resolve(attempt)
 		}
 	}

@@ -48,7 +48,7 @@ func (l *Manager) free(ctx context.Context, s *session) error {
 	}
 }
 
-// Yield ends the session, as closing does, but the locker can be used again.
+// Yield ends the session like Close, but the Manager stays usable.
 func (l *Manager) Yield(ctx context.Context) {
 	l.mu.Lock()
 	s := l.session
@@ -59,16 +59,16 @@ func (l *Manager) Yield(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.timing.Close)
 	defer cancel()
-	_ = l.free(ctx, s) // otherwise the leader does it when it has not heard of this node for a while
+	_ = l.free(ctx, s) // on failure the leader expires the session
 }
 
-// Abandon ends everything without telling anybody: the leader finds out when there is one.
+// Abandon closes the Manager without deleting its session, which a later leader expires.
 func (l *Manager) Abandon() {
 	l.cancel(l.gone)
 	l.Close()
 }
 
-// Close ends the session, so that others can lock at once what this node had, if there is a leader.
+// Close ends the session. If there is a leader, other nodes can take its locks immediately.
 func (l *Manager) Close() {
 	l.mu.Lock()
 	if l.closed {

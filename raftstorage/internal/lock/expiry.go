@@ -7,13 +7,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// sighting is since when a session has a version, as this node has seen it.
+// sighting is when this node first saw a session's current version.
 type sighting struct {
 	version uint64
 	since   time.Time
 }
 
-// Watch ends the sessions of nodes that are gone, until it is stopped.
+// Watch expires the sessions of dead nodes until stop is closed.
 func (l *Manager) Watch(stop <-chan struct{}) {
 	tick := time.NewTicker(l.timing.Tick)
 	defer tick.Stop()
@@ -27,9 +27,8 @@ func (l *Manager) Watch(stop <-chan struct{}) {
 	}
 }
 
-// expire ends the sessions whose records have not changed for too long, by the clock of this node. It
-// may be wrong about that, if it is behind: then the versions are others, and nothing is changed. What
-// fails is tried again at the next tick.
+// expire ends sessions whose records have not changed for the TTL, by this node's clock. If this node's state is stale,
+// the version conditions fail and nothing changes. Failures are retried at the next tick.
 func (l *Manager) expire(now time.Time) {
 	calls, stored := l.group.Calls(), map[string]sighting{}
 	ops, err := l.endings(func(rec state.Record, data sessionData) bool {

@@ -10,11 +10,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// lastRun is what is stored of a job.
+// lastRun is the stored record of a job.
 type lastRun struct {
 	Slot   string `json:"slot"`
 	Server string `json:"server"`
-	// Claim tells calls apart, so that one whose answer was lost can find out whether it was true.
+	// Claim identifies the call, so that it can tell whether it won after a lost response.
 	Claim string `json:"claim"`
 }
 
@@ -52,13 +52,13 @@ func (l *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
 	}
 }
 
-// LastRun tells the last slot of a job and the server that got it.
+// LastRun returns the last slot of a job and the server that got it.
 func (l *Manager) LastRun(job string) (slot, server string, err error) {
 	last, _, err := l.lastRun(resource.Key{Kind: state.Job, Name: job})
 	return last.Slot, last.Server, err
 }
 
-// lastRun reads a job, and gives the condition that it has not run since.
+// lastRun reads a job's record and returns a condition that it has not changed since.
 func (l *Manager) lastRun(key resource.Key) (last lastRun, cond state.Condition, err error) {
 	rec, found, err := l.group.Database().Get(key)
 	if found {

@@ -18,15 +18,14 @@ import (
 // maxLockName bounds the name of a lock, in bytes.
 const maxLockName = 1 << 10
 
-// ErrUnlocked is the cause of the context of a lock that was given back. Others mean that it was lost.
+// ErrUnlocked is the context cause of a released lock. Any other cause means that the lock was lost.
 var ErrUnlocked = errors.New("the lock was released")
 
 // Lock is a lock that this node holds. Its methods may be called from several goroutines.
 type Lock struct {
-	// Name is what is locked.
+	// Name is the name of the lock.
 	Name string
-	// Token grows with each holder of the lock, so that work of an earlier holder can be told and
-	// refused, see [Lock.Fence].
+	// Token is a fencing token that increases with each holder; see [Lock.Fence].
 	Token uint64
 
 	locker  *Manager
@@ -42,21 +41,19 @@ type Lock struct {
 	unlocked bool
 }
 
-// Context ends when the lock is given back or lost. It is lost when the leader has not been reached
-// for 18 s, which is 2 s before others can have it, or when the store is closed. A machine that is
-// suspended does not count meanwhile: when it wakes up, the context can go on for as long as there was
-// left of the 18 s, though others have had the lock for hours. What must not happen twice is guarded by
-// [Lock.Fence] and not by this context.
+// Context is canceled when the lock is released or lost. It is lost when the leader has been unreachable for 18 s,
+// which is 2 s before others can take it, or when the store is closed. The clock stops while a machine is suspended: on
+// resume the context can last for the rest of the 18 s, even if others have held the lock for hours. Protect work that
+// must not happen twice with [Lock.Fence], not with this context.
 func (k *Lock) Context() context.Context { return k.ctx }
 
-// Fence is an operation for a command that must only happen while the lock is held: with it, the
-// command fails with the code precondition_failed if somebody else has the lock, or nobody.
+// Fence returns an operation that makes a command fail with the code precondition_failed unless k is still held.
 func (k *Lock) Fence() state.Op {
 	return state.Require(Key(k.Name), state.Condition{Mode: state.AtVersion, Version: k.Token})
 }
 
-// Unlock gives the lock back. It is no error if it is lost or was given back before. After an error
-// (usually no_leader) this node goes on trying in the background.
+// Unlock releases the lock. A lost or already released lock is not an error. After an error (usually no_leader) this
+// node keeps retrying in the background.
 func (k *Lock) Unlock(ctx context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -78,7 +75,7 @@ func (k *Lock) Unlock(ctx context.Context) error {
 	return err
 }
 
-// leave lets the next one on this node try.
+// leave lets the next local waiter try.
 func (k *Lock) leave() {
 	k.left.Do(func() {
 		k.session.leave()
@@ -86,22 +83,21 @@ func (k *Lock) leave() {
 	})
 }
 
-// holder is what is stored of a lock.
+// holder is the stored record of a lock.
 type holder struct {
 	Session string `json:"session"`
-	// Attempt tells calls of Lock apart, so that a node that did not learn whether it got the lock
-	// can find out later.
+	// Attempt identifies the Acquire call, so that a node can resolve an unknown outcome later.
 	Attempt string `json:"attempt"`
 }
 
 func holderOf(rec state.Record) (h holder) {
-	_ = json.Unmarshal(rec.Data, &h) // nobody's, if a newer version stores it in another way
+	_ = json.Unmarshal(rec.Data, &h) // an unknown newer format yields no holder
 	return h
 }
 
 func Key(name string) resource.Key { return resource.Key{Kind: state.Lock, Name: name} }
 
-// Acquire gets a lock, or gives nil if it is to be had by waiting only.
+// Acquire acquires the named lock. If it is held and wait is false, it returns nil.
 func (l *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, error) {
 	if name == "" || len(name) > maxLockName || strings.IndexByte(name, 0) >= 0 {
 		return nil, resource.Errorf(resource.BadRequest, "the name of a lock must have 1 to %d bytes and no zero byte", maxLockName)
@@ -133,7 +129,7 @@ func (l *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 	return k, nil
 }
 
-// giveWay lets other nodes have a lock that was just given back here: they hear of it a moment later.
+// giveWay pauses after a local release, so that other nodes, which learn of it later, get a fair chance.
 func (l *Manager) giveWay(ctx context.Context) {
 	sessions := 0
 	err := l.group.Database().View(func(r *state.Reader) error {
@@ -170,7 +166,7 @@ func (l *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 		case held:
 			err = l.watch(ctx, name)
 		default:
-			err = l.group.Current(ctx) // what is here is older than what is agreed on
+			err = l.group.Current(ctx) // the local state is stale
 		}
 		if err != nil {
 			return nil, fmt.Errorf("lock %s: %w", name, err)
@@ -178,7 +174,7 @@ func (l *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 	}
 }
 
-// claim takes the lock if it is free. Held tells that it is not.
+// claim takes the lock if it is free; held reports that it is not.
 func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, held bool, err error) {
 	rec, found, err := l.look(name)
 	if err != nil {
@@ -189,7 +185,7 @@ func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, 
 		if h.Session != s.key.Name || s.lives(h.Attempt) {
 			return nil, true, nil
 		}
-		// It became ours without our knowing, and nobody uses it.
+		// An abandoned attempt of our session acquired it.
 		_, err := l.group.Change(ctx, deletion(rec))
 		if err != nil && !outdated(err) {
 			return nil, false, err
@@ -218,8 +214,8 @@ func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, 
 	return nil, false, err
 }
 
-// put proposes a lock. It goes on when ctx ends, because the lock may be ours after that: then it
-// is given back.
+// put proposes the lock record. The proposal continues after ctx is done, because it may still succeed; the lock is
+// then released.
 func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.Op) (state.Outcome, error) {
 	type answer struct {
 		outcome state.Outcome
@@ -257,7 +253,7 @@ func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.
 	}
 }
 
-// look reads a lock as it is on this node.
+// look reads a lock from the local state.
 func (l *Manager) look(name string) (rec state.Record, found bool, err error) {
 	return l.group.Database().Get(Key(name))
 }

@@ -2,13 +2,12 @@ package lock
 
 import "slices"
 
-// ticket is a place in the queue of those on this node who want the same lock. Only the first one
-// asks the cluster.
+// ticket is a position in the local queue for a lock. Only the head of the queue contends in the cluster.
 type ticket struct {
-	turn chan struct{} // closed when it is the first
+	turn chan struct{} // closed when it reaches the head
 }
 
-// enqueue takes the last place, and tells whether that is the first.
+// enqueue appends a ticket and reports whether it is the head.
 func (l *Manager) enqueue(name string) (t *ticket, first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -21,7 +20,7 @@ func (l *Manager) enqueue(name string) (t *ticket, first bool) {
 	return t, first
 }
 
-// dequeue gives a place up.
+// dequeue removes a ticket and wakes the new head.
 func (l *Manager) dequeue(name string, t *ticket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Reclaim gives back what earlier runs of this node have locked, without waiting for the first lock
-// of this one: others may be waiting. It is called before this node locks anything.
+// Reclaim releases the locks of this node's earlier runs right away, as others may be waiting for them. Call it before
+// this node takes any lock.
 func (l *Manager) Reclaim() {
 	earlier := map[string]bool{}
 	server := l.server()
@@ -18,7 +18,7 @@ func (l *Manager) Reclaim() {
 		}
 		return false
 	}); err != nil || len(earlier) == 0 {
-		return // the leader does it later
+		return // the leader expires them later
 	}
 	l.start(func() {
 		for {
@@ -44,12 +44,12 @@ func (l *Manager) Reclaim() {
 	})
 }
 
-// leftBehind are the operations that end all stored sessions of a server.
+// leftBehind returns the operations that end all stored sessions of a server.
 func (l *Manager) leftBehind(server string) (ops []state.Op, err error) {
 	return l.endings(func(_ state.Record, data sessionData) bool { return data.Server == server })
 }
 
-// endings are the operations that end some sessions and delete their locks.
+// endings returns the operations that end the selected sessions and delete their locks.
 func (l *Manager) endings(which func(state.Record, sessionData) bool) (ops []state.Op, err error) {
 	err = l.group.Database().View(func(r *state.Reader) error {
 		ended := map[string]bool{}
@@ -73,7 +73,7 @@ func (l *Manager) endings(which func(state.Record, sessionData) bool) (ops []sta
 	return ops, err
 }
 
-// locksOf are the operations that delete the locks of sessions.
+// locksOf returns the operations that delete the locks of sessions.
 func locksOf(r *state.Reader, sessions map[string]bool) (ops []state.Op, err error) {
 	for rec, err := range r.List(state.Lock, "") {
 		if err != nil {

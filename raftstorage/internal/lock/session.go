@@ -14,20 +14,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Timing are the spans of sessions. No wall clock is in it: all of them are measured on the
-// monotonic clock of one process.
+// Timing holds the session durations. Each is measured on one process's monotonic clock, never on the wall clock.
 type Timing struct {
-	TTL    time.Duration // how long a session lives without a sign of life, as the leader sees it
-	Margin time.Duration // how much earlier its own node takes it for lost
-	Idle   time.Duration // after how long without locks a session is closed
-	Poll   time.Duration // how often the stored lock is looked at while it is waited for
-	Tick   time.Duration // how often the leader looks for sessions that have ended
+	TTL    time.Duration // how long the leader keeps a session that is not renewed
+	Margin time.Duration // how much earlier its own node considers it lost
+	Idle   time.Duration // how long a session without locks stays open
+	Poll   time.Duration // how often a waiter rereads the lock
+	Tick   time.Duration // how often the leader checks for expired sessions
 	Close  time.Duration // how long closing may take to free the locks
 	// GiveWay is how long the next caller on a node waits before it asks for the lock.
 	GiveWay time.Duration
 }
 
-// DefaultTiming are the usual spans.
+// DefaultTiming returns the default durations.
 func DefaultTiming() *Timing {
 	return &Timing{
 		TTL: 20 * time.Second, Margin: 2 * time.Second, Idle: time.Minute, Poll: 5 * time.Second,
@@ -35,28 +34,28 @@ func DefaultTiming() *Timing {
 	}
 }
 
-// Group is what sessions, locks and jobs need of the store.
+// Group is the part of the store that sessions, locks and jobs use.
 type Group interface {
-	// Change has ops agreed on and applied here, all or none of them.
+	// Change commits ops atomically and waits until they are applied locally.
 	Change(ctx context.Context, ops ...state.Op) (state.Outcome, error)
-	// Current returns when everything that was agreed on before is applied here.
+	// Current waits until everything committed before the call is applied locally.
 	Current(ctx context.Context) error
 	Database() *state.DB
-	// Leads tells whether this node leads: of all nodes, one is enough to end sessions.
+	// Leads reports whether this node is the leader, which alone expires sessions.
 	Leads() bool
-	// Calls tells whether the leader must be called, too, see [Group.Calls]. The code not_found means
-	// that the session does not live any more.
+	// Calls reports whether sessions must also be renewed with KeepAlive, for level 1 members. KeepAlive fails with the
+	// code not_found if the session has ended.
 	Calls() bool
 	KeepAlive(ctx context.Context, session string) error
 }
 
-// Manager has the session of this node, which holds the locks of this node.
+// Manager owns this node's session and its locks.
 type Manager struct {
 	group  Group
 	server func() string // id of this node
 	timing Timing
-	gone   error           // what callers are told after it is closed
-	ctx    context.Context // ends when the locker is closed
+	gone   error           // returned after Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelCauseFunc
 	wg     sync.WaitGroup
 
@@ -67,19 +66,17 @@ type Manager struct {
 	failure error         // of the last attempt
 	queues  map[string][]*ticket
 
-	seen map[string]sighting // sessions of all nodes; for the goroutine that watches over them
+	seen map[string]sighting // sessions of all nodes; used only by Watch
 }
 
-// New makes a manager that has locked nothing yet. Server gives the id of this node, and gone is what
-// callers are told after Close.
+// New returns a Manager. server returns this node's ID, and gone is the error returned after Close.
 func New(group Group, server func() string, timing Timing, gone error) *Manager {
 	l := &Manager{group: group, server: server, timing: timing, gone: gone, queues: map[string][]*ticket{}, seen: map[string]sighting{}}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	return l
 }
 
-// session is from when a node first locks something until it is closed, or has not been heard of
-// for so long that its locks were given to others.
+// session lasts from a node's first lock until it is closed or expires, which frees its locks.
 type session struct {
 	key     resource.Key
 	beats   uint64          // how often its record was written
@@ -89,12 +86,12 @@ type session struct {
 
 	mu       sync.Mutex
 	users    int              // locks that are held or being acquired
-	unused   time.Time        // since when there are none
-	live     map[string]bool  // attempts that hold a lock, or may come to do so
-	doubtful map[string]doubt // attempts that must not hold their lock
+	unused   time.Time        // when users last dropped
+	live     map[string]bool  // attempts that hold or are acquiring a lock
+	doubtful map[string]doubt // abandoned attempts whose lock must be released
 }
 
-// doubt is about an attempt of which it is not known what became.
+// doubt is an attempt with an unknown outcome.
 type doubt struct {
 	name  string // of the lock
 	since time.Time
@@ -102,7 +99,7 @@ type doubt struct {
 
 type sessionData struct {
 	Server string `json:"server"`
-	// Beat makes the record another one each time that it is written.
+	// Beat is incremented so that each renewal changes the record.
 	Beat uint64 `json:"beat,omitempty"`
 }
 
@@ -112,7 +109,7 @@ var (
 	errSessionGone    = errors.New("this node's lock session has expired")
 )
 
-// use finds the session or opens one. The caller calls leave when it does not need it any more.
+// use returns the session, opening one if needed. The caller must call leave when done.
 func (l *Manager) use(ctx context.Context) (*session, error) {
 	for {
 		l.mu.Lock()
@@ -160,8 +157,8 @@ func (l *Manager) open() {
 	}
 }
 
-// begin stores a new session. Those that this node has left behind, in earlier runs or when it
-// lost one, end in the same command together with their locks.
+// begin stores a new session. The same command deletes this node's stale sessions, from earlier runs or lost ones, and
+// their locks.
 func (l *Manager) begin() (*session, error) {
 	var nonce [8]byte
 	if _, err := rand.Read(nonce[:]); err != nil {
@@ -194,7 +191,7 @@ func (l *Manager) begin() (*session, error) {
 	}
 }
 
-// began is a session that was stored when it was asked for at sent, or later.
+// began returns the session for a record that was proposed at sent. Its TTL counts from then.
 func (l *Manager) began(key resource.Key, sent time.Time) *session {
 	s := &session{key: key, beats: 1, unused: time.Now(), live: map[string]bool{}, doubtful: map[string]doubt{}}
 	s.ctx, s.end = context.WithCancelCause(l.ctx)
@@ -202,7 +199,7 @@ func (l *Manager) began(key resource.Key, sent time.Time) *session {
 	return s
 }
 
-// outdated tells that a command was made of a state that has changed since.
+// outdated reports whether a command failed because it was based on stale state.
 func outdated(err error) bool {
 	switch resource.CodeOf(err) {
 	case resource.PreconditionFailed, resource.InUse, resource.NotFound, resource.ValidationFailed:
@@ -211,8 +208,7 @@ func outdated(err error) bool {
 	return false
 }
 
-// keep writes the record of the session anew until it ends, or is closed because nothing has been
-// locked for a while.
+// keep renews the session until it ends or has been idle for too long.
 func (l *Manager) keep(s *session) {
 	defer s.overdue.Stop()
 	every := l.timing.TTL / 3
@@ -232,8 +228,8 @@ func (l *Manager) keep(s *session) {
 	}
 }
 
-// refresh writes the record once and says when to do so again. Nobody else writes it, but it is deleted
-// when it has not changed for a while, see [Manager.expire].
+// refresh renews the session once and returns the delay until the next renewal. Only this node writes the record, but
+// the leader deletes it if it stops changing; see [Manager.expire].
 func (l *Manager) refresh(s *session, every time.Duration) time.Duration {
 	sent := time.Now()
 	ctx, cancel := context.WithTimeout(s.ctx, every)
@@ -257,7 +253,7 @@ func (l *Manager) refresh(s *session, every time.Duration) time.Duration {
 	return every / 6
 }
 
-// start runs something that close waits for. It is false if the locker is closed.
+// start runs a goroutine that Close waits for. It returns false if the Manager is closed.
 func (l *Manager) start(run func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

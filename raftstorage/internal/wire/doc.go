@@ -1,3 +1,3 @@
-// Package wire carries the messages of raft between nodes: to where a server says that it is, only to the one
-// that is meant, only within one cluster, and in pieces that a slow link can take. Begin with transport.go.
+// Package wire is raft's transport between nodes. It dials the address that a server last reported, checks the cluster
+// and target server IDs, and sizes requests for slow links. Start with transport.go.
 package wire

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline is raft's, with the same rules as single requests.
+// pipeline wraps raft's pipeline to apply the same rules as for single requests.
 type pipeline struct {
 	raft.AppendPipeline
 	t      *Transport
@@ -24,9 +24,8 @@ func newPipeline(of raft.AppendPipeline, t *Transport, id raft.ServerID, target 
 	return p
 }
 
-// forward passes answers on, and ends raft's pipeline after one that says no. Raft reads no answer
-// after that, while it perhaps waits for space to send more, with nobody who would ever make it: it
-// would send nothing to that server any more, and could not be shut down.
+// forward passes responses on, and closes raft's pipeline after a failed one. Raft stops reading responses then, but
+// may be blocked waiting for room to send: it would never replicate to that server again, and could not shut down.
 func (p *pipeline) forward() {
 	for {
 		select {
@@ -49,7 +48,7 @@ func (p *pipeline) forward() {
 	}
 }
 
-// bytesOf is how much a request sends.
+// bytesOf returns the payload size of a request.
 func bytesOf(args *raft.AppendEntriesRequest) (size int) {
 	for _, e := range args.Entries {
 		size += len(e.Data) + len(e.Extensions)
@@ -71,8 +70,8 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if err := p.t.stalled(); err != nil {
 		return nil, err
 	}
-	// One that has moved is found when its connection breaks. An error now would have raft log the
-	// server while its main goroutine writes the new address to it, and it takes no lock for that.
+	// An address change is noticed only when the connection breaks. Returning an error for it here would make raft log
+	// the server, without a lock, while its main goroutine writes the new address.
 	if _, err := p.t.to(p.id, p.target); err != nil {
 		return nil, err
 	}

@@ -10,15 +10,14 @@ import (
 // returnWait bounds how long one request waits for a server that cannot be reached.
 const returnWait = 30 * time.Second
 
-// returns lets entries for a server that cannot be reached wait until it answers a heartbeat. Raft
-// would try again and again by itself, with pauses that grow to ten seconds: a server that was
-// restarted would serve old data for so long, although it hears of its leader.
+// returns holds back entries for an unreachable server until it responds to a heartbeat. Raft's own retries back off to
+// ten seconds, so a restarted server would serve stale data for that long despite hearing from its leader.
 type returns struct {
 	mu      sync.Mutex
-	waiting map[raft.ServerID]chan struct{} // closed when the server has answered
+	waiting map[raft.ServerID]chan struct{} // closed when the server responds
 }
 
-// heard notes that a server has answered a heartbeat.
+// heard records a successful heartbeat.
 func (r *returns) heard(id raft.ServerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -28,7 +27,7 @@ func (r *returns) heard(id raft.ServerID) {
 	}
 }
 
-// await tells whether a server has answered a heartbeat before too long, and before done.
+// await waits for a successful heartbeat. It returns false on timeout or when done is closed.
 func (r *returns) await(id raft.ServerID, done <-chan struct{}) bool {
 	r.mu.Lock()
 	back := r.waiting[id]
@@ -51,7 +50,7 @@ func (r *returns) await(id raft.ServerID, done <-chan struct{}) bool {
 	return false
 }
 
-// isHeartbeat tells requests that have no entries and want none to be applied.
+// isHeartbeat reports whether a request has no entries, log position or commit index.
 func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return args.PrevLogEntry == 0 && args.PrevLogTerm == 0 && args.LeaderCommitIndex == 0 && len(args.Entries) == 0
 }

@@ -16,14 +16,13 @@ const (
 	minAppendBytes = 256 << 10
 )
 
-// rooms are how large requests to servers can be: over a slow link one of the usual size would not
-// arrive before its time is up, nor would it when it is sent again.
+// rooms tracks the request size limit per server. On a slow link a full-size request would time out on every retry.
 type rooms struct {
 	mu    sync.Mutex
 	bytes map[raft.ServerID]int // less than maxAppendBytes
 }
 
-// of is the bound for a server.
+// of returns the limit for a server.
 func (r *rooms) of(id raft.ServerID) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,13 +54,13 @@ func (r *rooms) learn(id raft.ServerID, sent int, err error) {
 	}
 }
 
-// tookTooLong tells timeouts of a connection. Raft's encoder keeps only their text.
+// tookTooLong reports whether err is a connection timeout. Raft's encoder preserves only the error text.
 func tookTooLong(err error) bool {
 	return err != nil && (errors.Is(err, os.ErrDeadlineExceeded) || strings.Contains(err.Error(), os.ErrDeadlineExceeded.Error()))
 }
 
-// shorten leaves off entries that are too much for one request, and tells how many bytes the rest has.
-// Raft goes on from what was sent.
+// shorten drops the entries that exceed room, keeping at least one, and returns the size of the rest. Raft continues
+// after the last entry sent.
 func shorten(args *raft.AppendEntriesRequest, room int) (size int) {
 	for i, e := range args.Entries {
 		next := size + len(e.Data) + len(e.Extensions)

@@ -11,20 +11,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A connection of raft begins with the id of the cluster that its caller is in, and that of the
-// server that it is for: each one byte of length, and the id. Raft's own messages do not carry them,
-// and an address can belong to another cluster by now, or to what became of a cluster that was
-// recovered: with a higher term, its leader would overwrite our log. Or it belongs to another server,
-// as it does when one has lost its data and begins anew: that must not vote, nor confirm that it has
-// a change, in the name of the one before.
+// A raft connection starts with the caller's cluster ID and the target's server ID, each prefixed with a length byte.
+// Raft's own messages carry neither. An address may now belong to another cluster, such as a recovered one, whose
+// leader would overwrite our log if its term is higher. Or it may belong to another server, such as one that lost its
+// data and started over, which must not vote or acknowledge entries as its predecessor.
 const maxClusterID = 64
 
-// joinTarget says to whom a connection is, in the form of an address.
+// joinTarget encodes the target's server ID into its address.
 func joinTarget(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + address
 }
 
-// splitTarget undoes that. An address for which there is no server is as it was.
+// splitTarget undoes joinTarget. An address without an ID is returned unchanged.
 func splitTarget(target raft.ServerAddress) (raft.ServerID, raft.ServerAddress) {
 	i := strings.LastIndexByte(string(target), '@')
 	if i < 0 {
@@ -33,7 +31,7 @@ func splitTarget(target raft.ServerAddress) (raft.ServerID, raft.ServerAddress) 
 	return raft.ServerID(target[:i]), target[i+1:]
 }
 
-// ownCluster lets only servers of the same cluster talk to raft, and only those that mean this one.
+// ownCluster accepts only connections that come from the same cluster and are addressed to this server.
 type ownCluster struct {
 	raft.StreamLayer
 	id      func() string // of the cluster of this server, or "" if it has none yet
@@ -75,7 +73,7 @@ func (l *ownCluster) Accept() (net.Conn, error) {
 	return &introduced{Conn: conn, layer: l}, nil
 }
 
-// introduced reads the id of the cluster before anything else. It is read by one goroutine.
+// introduced reads and checks the connection's IDs on the first Read. It is not safe for concurrent use.
 type introduced struct {
 	net.Conn
 	layer *ownCluster
@@ -108,12 +106,12 @@ func (c *introduced) introduce() error {
 		return err
 	}
 	if server != string(c.layer.self()) {
-		return io.EOF // raft does not log that; who calls finds nobody, which is so
+		return io.EOF // raft does not log EOF; the caller correctly sees its target as down
 	}
 	return nil
 }
 
-// readID reads a length and so many bytes.
+// readID reads a length-prefixed ID.
 func (c *introduced) readID(limit byte) (string, error) {
 	var size [1]byte
 	if _, err := io.ReadFull(c.Conn, size[:]); err != nil {

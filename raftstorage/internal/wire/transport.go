@@ -13,13 +13,13 @@ import (
 
 // Bounds of what is sent to other members.
 const (
-	maxSending  = 4 // snapshots at the same time
+	maxSending  = 4 // concurrent snapshots
 	raftTimeout = 10 * time.Second
 	raftConns   = 3 // kept per member
 )
 
-// Transport is raft's transport between nodes. It finds members where they say that they are, keeps
-// requests small enough for slow links, and is silent while the disk of this node hangs.
+// Transport is raft's transport between nodes. It dials members at their last reported address, keeps requests small
+// enough for slow links, and stops sending entries, heartbeats and pre-votes while this node's disk is stalled.
 type Transport struct {
 	*raft.NetworkTransport
 	addresses *Addresses
@@ -30,17 +30,17 @@ type Transport struct {
 	sending   chan struct{}
 	returns   returns
 	rooms     rooms
-	done      <-chan struct{} // closed when the member ends
+	done      <-chan struct{} // closed when raft stops
 }
 
-// Options say how a [Transport] reaches others.
+// Options configure a [Transport].
 type Options struct {
 	Port      raft.StreamLayer
 	Advertise raft.ServerAddress // where others reach this node
 	Addresses *Addresses
 	Self      func() raft.ServerID
 	Cluster   func() string              // the id of the cluster that this node is bound to, or ""
-	Foreign   func(error)                // told when a server of another cluster calls
+	Foreign   func(error)                // called when a server of another cluster connects
 	Starting  func()                     // called right before raft's goroutines start
 	Stalled   func() error               // why this node must not lead, or nil
 	Link      func(address string) error // for tests: why an address cannot be reached; or nil
@@ -76,14 +76,13 @@ type advertised string
 func (advertised) Network() string  { return "tcp" }
 func (a advertised) String() string { return string(a) }
 
-// Addresses are where servers said last that they are, which can be newer than what the
-// configuration of the cluster has.
+// Addresses holds each server's last reported address, which can be newer than the one in the raft configuration.
 type Addresses struct {
 	mu    sync.Mutex
 	known map[raft.ServerID]raft.ServerAddress
 }
 
-// Set notes where a server says that it is.
+// Set records a server's address.
 func (a *Addresses) Set(id raft.ServerID, address raft.ServerAddress) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -93,7 +92,7 @@ func (a *Addresses) Set(id raft.ServerID, address raft.ServerAddress) {
 	a.known[id] = address
 }
 
-// Of is where a server is, or otherwise.
+// Of returns a server's last reported address, or otherwise if there is none.
 func (a *Addresses) Of(id raft.ServerID, otherwise raft.ServerAddress) raft.ServerAddress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -103,7 +102,7 @@ func (a *Addresses) Of(id raft.ServerID, otherwise raft.ServerAddress) raft.Serv
 	return otherwise
 }
 
-// to is where a request goes and to whom, or why it does not go there.
+// to returns the dial target for a server: its ID and current address.
 func (t *Transport) to(id raft.ServerID, target raft.ServerAddress) (raft.ServerAddress, error) {
 	_, target = splitTarget(target)
 	target = t.addresses.Of(id, target)
@@ -136,7 +135,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	return err
 }
 
-// Append is AppendEntries without waiting for a server that does not answer.
+// Append is like AppendEntries but does not wait for an unreachable server to return.
 func (t *Transport) Append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if err := t.stalled(); err != nil {
 		return err
@@ -194,7 +193,7 @@ func (t *Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args
 	return t.NetworkTransport.TimeoutNow(id, target, args, resp)
 }
 
-// errSending is the answer to a snapshot too many; raft tries again later.
+// errSending rejects a snapshot beyond maxSending. Raft retries later.
 var errSending = errors.New("too many concurrent snapshot transfers")
 
 // InstallSnapshot implements raft.Transport.

@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// rule does what is up to the leader: at first what each leader does once, then its duties.
-func (m *raftNode) rule(ctx context.Context) {
+// runLeader initializes a new leader and then runs its duties.
+func (m *raftNode) runLeader(ctx context.Context) {
 	for _, step := range []func(context.Context) error{m.settle, m.nameCluster} {
 		for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 			err := step(ctx)
@@ -24,7 +24,7 @@ func (m *raftNode) rule(ctx context.Context) {
 			m.s.log().Warn("leader initialization failed; retrying", zap.Error(err))
 		}
 	}
-	if err := m.correctAddress(ctx); err != nil { // its duties try that again
+	if err := m.correctAddress(ctx); err != nil { // autopilot retries this
 		m.s.log().Warn("the address of this leader is not known to its cluster yet", zap.Error(err))
 	}
 	if m.s.cfg.manual {
@@ -37,7 +37,7 @@ func (m *raftNode) rule(ctx context.Context) {
 	all.Wait()
 }
 
-// settle returns when everything that earlier leaders agreed on is applied here.
+// settle waits until all entries of earlier terms are applied here.
 func (m *raftNode) settle(ctx context.Context) error {
 	term := m.raft.CurrentTerm()
 	if m.settled.Load() == term {
@@ -55,7 +55,7 @@ func (m *raftNode) settle(ctx context.Context) error {
 	return nil
 }
 
-// nameCluster makes the first command of a cluster.
+// nameCluster proposes the cluster's first command if there is no cluster ID yet.
 func (m *raftNode) nameCluster(ctx context.Context) error {
 	if m.s.db.ClusterID() != "" {
 		return nil
@@ -63,7 +63,8 @@ func (m *raftNode) nameCluster(ctx context.Context) error {
 	return m.s.firstCommand(ctx)
 }
 
-// correctAddress tells the cluster where this leader is: one that was alone had no address.
+// correctAddress updates this leader's address in the configuration. A formerly standalone node has only [localAddress]
+// there.
 func (m *raftNode) correctAddress(context.Context) error {
 	if !m.networked {
 		return nil
@@ -84,7 +85,7 @@ func (m *raftNode) stepDown(ctx context.Context) error {
 	m.transferring.Store(true)
 	defer m.transferring.Store(false)
 	given := make(chan error, 1)
-	go func() { given <- m.raft.LeadershipTransfer().Error() }() // it ends after an election timeout
+	go func() { given <- m.raft.LeadershipTransfer().Error() }() // bounded by the election timeout
 	select {
 	case err := <-given:
 		return err
@@ -93,8 +94,8 @@ func (m *raftNode) stepDown(ctx context.Context) error {
 	}
 }
 
-// asks runs f, which hands something to raft, unless this member is ending: what raft has taken in
-// and not looked at when it stops, it never answers.
+// asks runs f, which submits work to raft, and reports whether it did. It does not during shutdown, because raft never
+// resolves futures that are still queued when it stops.
 func (m *raftNode) asks(f func()) bool {
 	m.handing.RLock()
 	defer m.handing.RUnlock()

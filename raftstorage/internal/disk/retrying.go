@@ -1,0 +1,285 @@
+package disk
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"go.uber.org/zap"
+)
+
+// Options configure a [RetryingStore].
+type Options struct {
+	Logs   raft.LogStore
+	Stable raft.StableStore
+	Logger func() *zap.Logger
+	Pause  time.Duration // initial retry delay; doubles up to 100 times that
+	Stop   <-chan struct{}
+	Grown  func(entries, bytes int) // called after every append
+	Stall  time.Duration            // an append that takes longer counts as a hung disk
+}
+
+// NewRetryingStore returns a store for one run of raft.
+func NewRetryingStore(o Options) *RetryingStore { return &RetryingStore{Options: o} }
+
+// RetryingStore wraps raft's log and stable stores. Raft panics when it cannot save its term or read an entry, in goroutines
+// where the panic cannot be recovered, which would crash the process. So while raft runs, a failed operation is logged
+// and retried until it succeeds or the store is closed. Meanwhile the status reports the failure and proposals are
+// rejected.
+type RetryingStore struct {
+	Options
+
+	running atomic.Bool
+	began   atomic.Pointer[time.Time] // start of the running append, or nil
+	blocked atomic.Pointer[time.Time] // when state writes began to fail, or nil
+
+	mu       sync.Mutex
+	failures []failure
+	broken   context.CancelCauseFunc // called on failures if set; see WhileWorking
+}
+
+// failure is an operation that is currently failing.
+type failure struct {
+	what  string
+	err   error
+	since time.Time
+}
+
+// Start enables retries. Until then, while raft is not running yet, errors are returned.
+func (s *RetryingStore) Start() { s.running.Store(true) }
+
+// Failed returns the current failures, or nil.
+func (s *RetryingStore) Failed() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failing()
+}
+
+// failing is Failed for callers that hold s.mu.
+func (s *RetryingStore) failing() error {
+	var errs []error
+	for _, f := range s.failures {
+		errs = append(errs, fmt.Errorf("%s: %w", f.what, f.err))
+	}
+	return errors.Join(errs...)
+}
+
+// WhileWorking returns a context that is canceled on the first failure, with that as its cause. It supports one caller
+// at a time.
+func (s *RetryingStore) WhileWorking(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.failing(); err != nil {
+		cancel(err)
+	}
+	s.broken = cancel
+	return ctx, func() { cancel(nil) }
+}
+
+// Stalled returns an error if the disk has hung or failed for so long that another server should lead. A definite
+// failure, such as a full disk, gets a shorter timeout than a hang.
+func (s *RetryingStore) Stalled() error {
+	s.mu.Lock()
+	for _, f := range s.failures {
+		if time.Since(f.since) > s.Stall/failsSooner {
+			s.mu.Unlock()
+			return fmt.Errorf("the storage of this server fails: %s: %w", f.what, f.err)
+		}
+	}
+	s.mu.Unlock()
+	for _, since := range []*time.Time{s.began.Load(), s.blocked.Load()} {
+		if since == nil {
+			continue
+		}
+		if span := time.Since(*since); span > s.Stall {
+			return fmt.Errorf("a disk write on this server has been stalled for %s", span.Round(time.Second))
+		}
+	}
+	return nil
+}
+
+// failsSooner divides Stall to give the timeout for a failing disk.
+const failsSooner = 8
+
+// Note records that something failed, or with nil that it works again.
+func (s *RetryingStore) Note(what string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err != nil && s.broken != nil {
+		s.broken(fmt.Errorf("%s: %w", what, err))
+	}
+	i := slices.IndexFunc(s.failures, func(f failure) bool { return f.what == what })
+	switch {
+	case i < 0 && err != nil:
+		s.failures = append(s.failures, failure{what, err, time.Now()})
+		s.Logger().Error("storage is failing; retrying", zap.String("operation", what), zap.Error(err))
+	case i >= 0 && err == nil:
+		s.failures = slices.Delete(s.failures, i, i+1)
+		s.Logger().Info("storage recovered", zap.String("operation", what))
+	case i >= 0:
+		s.failures[i].err = err
+	}
+}
+
+// Blocked notes that the state cannot be written, or that it can again.
+func (s *RetryingStore) Blocked(blocked bool) {
+	if !blocked {
+		s.blocked.Store(nil)
+		return
+	}
+	now := time.Now()
+	s.blocked.CompareAndSwap(nil, &now)
+}
+
+// Retry runs op until it succeeds. It returns false if the store is closed first.
+func (s *RetryingStore) Retry(what string, op func() error) bool {
+	err := Safely(op)
+	if err == nil {
+		return true
+	}
+	for pause := s.Pause; ; pause = min(2*pause, 100*s.Pause) {
+		s.Note(what, err)
+		timer := time.NewTimer(pause)
+		select {
+		case <-timer.C:
+		case <-s.Stop:
+			timer.Stop()
+			return false
+		}
+		if err = Safely(op); err == nil {
+			s.Note(what, nil)
+			return true
+		}
+	}
+}
+
+// Safely turns a panic of the database into an error.
+func Safely(op func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
+	return op()
+}
+
+// call runs op for raft. If the store is closed while op is still failing, it exits the calling goroutine: that belongs
+// to raft, which is shutting down and would panic on an error.
+func (s *RetryingStore) call(what string, op func() error) error {
+	if !s.running.Load() {
+		return Safely(op)
+	}
+	var answer error
+	worked := s.Retry(what, func() error {
+		answer = op()
+		if IsAnswer(answer) {
+			return nil
+		}
+		return answer
+	})
+	if !worked {
+		runtime.Goexit()
+	}
+	return answer
+}
+
+// IsAnswer reports whether err is nil or a not-found result that raft expects, rather than a disk failure.
+func IsAnswer(err error) bool {
+	return err == nil || errors.Is(err, raft.ErrLogNotFound) || strings.EqualFold(err.Error(), "not found")
+}
+
+// FirstIndex implements raft.LogStore.
+func (s *RetryingStore) FirstIndex() (index uint64, err error) {
+	err = s.call("read log", func() (err error) { index, err = s.Logs.FirstIndex(); return err })
+	return index, err
+}
+
+// LastIndex implements raft.LogStore.
+func (s *RetryingStore) LastIndex() (index uint64, err error) {
+	err = s.call("read log", func() (err error) { index, err = s.Logs.LastIndex(); return err })
+	return index, err
+}
+
+// GetLog implements raft.LogStore.
+func (s *RetryingStore) GetLog(index uint64, entry *raft.Log) error {
+	return s.call("read log", func() error { return s.Logs.GetLog(index, entry) })
+}
+
+// StoreLog implements raft.LogStore.
+func (s *RetryingStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
+
+// StoreLogs implements raft.LogStore.
+func (s *RetryingStore) StoreLogs(entries []*raft.Log) error {
+	began := time.Now()
+	s.began.Store(&began)
+	defer s.began.Store(nil)
+	err := s.call("write log", func() error { return s.Logs.StoreLogs(entries) })
+	if err == nil && s.Grown != nil {
+		var size int
+		for _, e := range entries {
+			size += len(e.Data)
+		}
+		s.Grown(len(entries), size)
+	}
+	return err
+}
+
+// DeleteRange implements raft.LogStore. Its errors are harmless to raft.
+func (s *RetryingStore) DeleteRange(first, last uint64) error {
+	return Safely(func() error { return s.Logs.DeleteRange(first, last) })
+}
+
+// Set implements raft.StableStore.
+func (s *RetryingStore) Set(key, value []byte) error {
+	return s.save(
+		func() bool { old, err := s.Stable.Get(key); return err == nil && bytes.Equal(old, value) },
+		func() error { return s.Stable.Set(key, value) },
+	)
+}
+
+// save skips the write if the value is unchanged: raft saves its term at every start, and a sole voter always votes for
+// itself. A retry always writes, because after a failed write a readable value may not be durable.
+func (s *RetryingStore) save(same func() bool, write func() error) error {
+	tried := false
+	return s.call("write raft state", func() error {
+		if !tried && same() {
+			return nil
+		}
+		tried = true
+		return write()
+	})
+}
+
+// Get implements raft.StableStore.
+func (s *RetryingStore) Get(key []byte) (value []byte, err error) {
+	err = s.call("read raft state", func() (err error) { value, err = s.Stable.Get(key); return err })
+	return value, err
+}
+
+// SetUint64 implements raft.StableStore.
+func (s *RetryingStore) SetUint64(key []byte, value uint64) error {
+	return s.save(
+		func() bool { old, err := s.Stable.GetUint64(key); return err == nil && old == value },
+		func() error { return s.Stable.SetUint64(key, value) },
+	)
+}
+
+// GetUint64 implements raft.StableStore.
+func (s *RetryingStore) GetUint64(key []byte) (value uint64, err error) {
+	err = s.call("read raft state", func() (err error) { value, err = s.Stable.GetUint64(key); return err })
+	return value, err
+}
+
+var (
+	_ raft.LogStore    = (*RetryingStore)(nil)
+	_ raft.StableStore = (*RetryingStore)(nil)
+)
