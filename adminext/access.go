@@ -13,40 +13,40 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// sourceHeader is where a client says by what means it makes a change.
+// sourceHeader names the kind of client that makes a change.
 const sourceHeader = "X-DGate-Source"
 
-// sources are the means that a client can name.
+// sources are the valid values of sourceHeader.
 var sources = []string{"command", "file", "console"}
 
-// configured is the author of changes with a token of the configuration, which has no name.
+// configured is the author recorded for static tokens, which have no name.
 const configured = "token"
 
-// visit is what a site knows of the one who sends a request.
+// visit holds the credentials that a [Site] found in a request.
 type visit struct {
-	// token tells that the request has a token of the configuration.
+	// token is true if the request has a static token from the configuration.
 	token bool
-	// bearer is another token that it has, "" if there is none.
+	// bearer is any other bearer token, or "".
 	bearer string
-	// foreign tells that the token may be one that was accepted before the request came here.
+	// foreign is true if the token may belong to an earlier authentication handler.
 	foreign bool
 }
 
 type visitKey struct{}
 
-// visiting marks a request as one to a site.
+// visiting marks a request as received by a [Site].
 func visiting(r *http.Request, v visit) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), visitKey{}, v))
 }
 
-// visitOf is what [visiting] said, and whether the request is one to a site.
+// visitOf returns the value set by [visiting], and whether a [Site] received the request.
 func visitOf(r *http.Request) (v visit, site bool) {
 	v, site = r.Context().Value(visitKey{}).(visit)
 	return v, site
 }
 
-// identify finds out what whoever sends the request may do. A stored token has its own role; others were
-// authenticated before, or nobody has to be, and may do everything.
+// identify determines the caller's rights. A stored token has its own role. Any other caller has full access: it was
+// already authenticated, or no authentication is required.
 func (c *call) identify() error {
 	c.rights = rights{Author: author(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
 	v, _ := visitOf(c.r)
@@ -64,7 +64,7 @@ func (c *call) identify() error {
 	case err != nil:
 		return err
 	case token == nil && v.foreign && (user(c.r) != "" || !resource.IsKeyText(v.bearer)):
-		return nil // it was for what has let the request through
+		return nil // the token was meant for an earlier handler
 	case token == nil:
 		return resource.Errorf(resource.Unauthorized, "unknown or deleted bearer token")
 	case token.ExpiresAt.Passed(clock.Now()):
@@ -74,7 +74,7 @@ func (c *call) identify() error {
 	return nil
 }
 
-// stay tells why a request that takes long must end: its token was changed or deleted, or has expired.
+// stay returns an error if a long-running request must end because its token was changed, deleted or has expired.
 func (c *call) stay() error {
 	before := c.rights.token
 	if before == nil {
@@ -89,8 +89,8 @@ func (c *call) stay() error {
 	return nil
 }
 
-// storedToken finds a token by its text, nil if there is none. It is looked up by its hash: how long that takes
-// tells nothing about the text.
+// storedToken returns the token with that text, or nil. The lookup is by hash, so its timing reveals nothing about
+// the text.
 func storedToken(db *state.DB, text string) (token *resource.Token, err error) {
 	hash := resource.HashKey(text)
 	err = db.View(func(r *state.Reader) error {
@@ -107,7 +107,7 @@ func storedToken(db *state.DB, text string) (token *resource.Token, err error) {
 	return token, err
 }
 
-// origin says who sends the request, and by what means, for the history of changes.
+// origin returns the request's author and source, for the history.
 func (c *call) origin() state.Origin {
 	o := state.Origin{Author: c.rights.Author}
 	if source := c.r.Header.Get(sourceHeader); slices.Contains(sources, source) {
@@ -116,8 +116,8 @@ func (c *call) origin() state.Origin {
 	return o
 }
 
-// author is who sends a request without a stored token: a token of the configuration, the user that an
-// authentication handler has found out, or the subject of a client certificate. It is "" where nobody had to say.
+// author identifies a caller without a stored token: a static token, the user set by an authentication handler, or
+// the subject of a client certificate. It returns "" for unauthenticated requests.
 func author(r *http.Request) string {
 	if v, _ := visitOf(r); v.token {
 		return configured
@@ -131,7 +131,7 @@ func author(r *http.Request) string {
 	return ""
 }
 
-// user is who an authentication handler has found out to send a request, "" if there was none.
+// user returns the user ID set by an authentication handler, or "".
 func user(r *http.Request) string {
 	repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	if !ok {
@@ -141,5 +141,5 @@ func user(r *http.Request) string {
 	return name
 }
 
-// certified tells whether a request comes with a client certificate that was verified.
+// certified reports whether a request has a verified client certificate.
 func certified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }

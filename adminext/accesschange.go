@@ -30,9 +30,9 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 	return c.app.Writer().Plan(c.r.Context(), changes...)
 }
 
-// judge refuses a change that whoever sends the request may not make. What it leaves as it is, they need only see:
-// a resource file has the namespace and the domains of what it lists. A read token may plan what a write token for
-// the same namespaces could apply.
+// judge rejects a change that the caller may not make. A resource that stays unchanged only needs to be visible,
+// because a resource file includes the namespace and the domains of its resources. A read token may plan whatever a
+// write token for the same namespaces could apply.
 func (c *call) judge(asked *change.Change) error {
 	may := c.rights
 	if c.review && needOf(asked.Target().Kind, true) != administrates {
@@ -49,7 +49,7 @@ func (c *call) judge(asked *change.Change) error {
 	return may.outlast(asked.Object)
 }
 
-// keep reports whether a change leaves a resource as it is stored, and if so, makes sure that it will.
+// keep reports whether a change is a no-op. If so, it makes the change conditional on the stored version.
 func (c *call) keep(asked *change.Change) bool {
 	obj := resource.Clone(asked.Object)
 	// A valid private key belongs to the certificate, so it is the stored key if the certificate is the stored one.
@@ -82,8 +82,7 @@ func (c *call) keep(asked *change.Change) bool {
 	return true
 }
 
-// outlast refuses to make or change a token that lasts longer than the one of the request, which so cannot prolong
-// itself.
+// outlast rejects a token that would expire after the caller's, so that a token cannot extend its own lifetime.
 func (a *rights) outlast(obj resource.Object) error {
 	made, ok := obj.(*resource.Token)
 	if !ok || a.token == nil || a.token.ExpiresAt.IsZero() {

@@ -8,10 +8,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// need is what a request must be allowed to do. The zero value is what nobody may.
+// need is the permission that an endpoint requires. The zero value denies every request.
 type need uint8
 
-// What endpoints need. Those for some namespaces answer with nothing of others, and change nothing there.
+// The permissions. Endpoints that accept a namespace-limited token neither expose nor change other namespaces.
 const (
 	_             need = iota
 	free               // no token
@@ -22,13 +22,13 @@ const (
 	administrates      // the role admin
 )
 
-// needed has the least role for each, and whether it must be for all namespaces.
+// needed maps each permission to its minimum role and scope.
 var needed = [...]Need{
 	free: {}, reads: {Role: resource.RoleRead}, readsAll: {resource.RoleRead, true},
 	writes: {Role: resource.RoleWrite}, writesAll: {resource.RoleWrite, true}, administrates: {resource.RoleAdmin, true},
 }
 
-// needOf is what it takes to read the resources of a kind, or to change them.
+// needOf returns the permission required to read or change resources of a kind.
 func needOf(kind string, change bool) need {
 	switch {
 	case kind == "token":
@@ -41,7 +41,7 @@ func needOf(kind string, change bool) need {
 	return writes
 }
 
-// needing are the endpoints of a kind, with what that needs where it is more.
+// needing returns a copy of m with each permission raised to what the kind requires.
 func (m methods) needing(kind string) methods {
 	all := methods{}
 	for method, e := range m {
@@ -53,19 +53,19 @@ func (m methods) needing(kind string) methods {
 	return all
 }
 
-// rights are what whoever sends a request may do.
+// rights are the caller's permissions.
 type rights struct {
-	// Author is who it is, as in the history.
+	// Author identifies the caller, as recorded in the history.
 	Author     string   `json:"author"`
 	Role       string   `json:"role"`
 	Namespaces []string `json:"namespaces"`
 
-	token *resource.Token // nil for those who have no stored one
+	token *resource.Token // nil without a stored token
 }
 
 func (a *rights) everywhere() bool { return slices.Contains(a.Namespaces, resource.Everywhere) }
 
-// within tells whether the rights are for a namespace.
+// within reports whether the rights cover a namespace.
 func (a *rights) within(namespace string) bool {
 	return a.everywhere() || slices.Contains(a.Namespaces, namespace)
 }
@@ -74,7 +74,7 @@ func forbidden(format string, args ...any) error {
 	return refuse(http.StatusForbidden, resource.Unauthorized, format, args...)
 }
 
-// meet refuses what needs more than the rights.
+// meet returns an error unless the rights satisfy n.
 func (a *rights) meet(n need) error { return a.meetFor("this", n) }
 
 func (a *rights) meetFor(what string, n need) error {
@@ -92,7 +92,7 @@ func (a *rights) meetFor(what string, n need) error {
 
 func (a *rights) names() string { return strings.Join(a.Namespaces, ", ") }
 
-// in refuses another namespace, whether it exists or not.
+// in rejects a namespace outside the rights, whether or not it exists.
 func (a *rights) in(namespace string) error {
 	if a.within(namespace) {
 		return nil
@@ -100,7 +100,7 @@ func (a *rights) in(namespace string) error {
 	return forbidden("%s is limited to the namespace %s and cannot access %q", a.Author, strings.Join(a.Namespaces, " or "), namespace)
 }
 
-// see refuses to show a resource, whether it exists or not.
+// see rejects a resource that the caller may not read, whether or not it exists.
 func (a *rights) see(key resource.Key) error { return a.reach(key, false) }
 
 func (a *rights) reach(key resource.Key, change bool) error {
@@ -114,13 +114,13 @@ func (a *rights) reach(key resource.Key, change bool) error {
 	switch {
 	case key.Kind == "namespace":
 		return a.in(key.Name)
-	case key.Namespace == "": // what has none is for those who are for all
+	case key.Namespace == "": // global resources require access to all namespaces
 		return a.meet(readsAll)
 	}
 	return a.in(key.Namespace)
 }
 
-// showAccess tells whoever asks what they may do.
+// showAccess responds with the caller's rights.
 func showAccess(c *call) (*reply, error) {
 	return dataReply(http.StatusOK, c.rights, nil), nil
 }

@@ -15,55 +15,53 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// App is what the admin API needs of the gateway that runs. It is looked up for each request and
-// not kept.
+// App is the admin API's interface to the running gateway. It is looked up for each request and never cached.
 type App interface {
-	// State opens the store if it is not open yet, and gives what this node has applied.
+	// State opens the store if necessary and returns this node's applied state.
 	State(ctx context.Context) (*state.DB, error)
-	// Index is what this node has applied, 0 while the store is not open. It opens nothing.
+	// Index returns the last applied index, or 0 if the store is not open. It does not open the store.
 	Index() uint64
 	// Writer makes changes. It is called after State.
 	Writer() *change.Writer
-	// Barrier returns once this node has applied everything that was agreed on before the call.
+	// Barrier returns once this node has applied everything committed before the call.
 	Barrier(ctx context.Context) error
-	// Ready is nil if requests can be served. The code no_leader is told apart.
+	// Ready returns nil if requests can be served. An error with the code no_leader is reported separately.
 	Ready(ctx context.Context) error
-	// Status describes this node, and its cluster as far as it knows without asking others: without
-	// members. It may be called before State.
+	// Status describes this node and its local view of the cluster, without members. It may be called before State.
 	Status(ctx context.Context) (Status, error)
-	// Operations are what can be done with the cluster. It is called after State.
+	// Operations returns the cluster operations. It is called after State.
 	Operations() Cluster
-	// Health tells how the upstreams of a service are. It is called after State.
+	// Health returns the health of a service's upstreams. It is called after State.
 	Health(namespace, service string) (ServiceHealth, error)
-	// DomainStatus tells which certificates a domain has. It is called after State.
+	// DomainStatus describes a domain's certificates. It is called after State.
 	DomainStatus(ctx context.Context, domain resource.Key) (DomainStatus, error)
 	// Usage lists the quotas of a consumer, after clearing their counts if reset is true. It is called after State.
 	Usage(consumer *resource.Consumer, reset bool) ([]Quota, error)
 	// TokenUsage is Usage for a consumer's tokens by model.
 	TokenUsage(consumer *resource.Consumer, reset bool) []ModelUsage
-	// Explain tells where a request would go. It is called after State.
+	// Explain describes how a request would be routed. It is called after State.
 	Explain(ctx context.Context, request explain.Request) (*explain.Answer, error)
 	// Audit lists the routes of the selected namespaces with their guards. It is called after State.
 	Audit(selected func(namespace string) bool) *audit.Report
-	// Schedules are the modules with a schedule. It is called after State.
+	// Schedules lists the modules with a schedule. It is called after State.
 	Schedules() ([]Schedule, error)
 	// RunScheduled runs the hook scheduled of a module on this node, after any run that is in progress.
 	RunScheduled(ctx context.Context, module resource.Key) error
-	// TestModule has a module answer a request, without any effect. It is called after State.
+	// TestModule runs a module against a request, without side effects. It is called after State.
 	TestModule(ctx context.Context, test ModuleTest) (*ModuleTestResult, error)
-	// Candidate reports how the newest candidate does on all nodes; nil if there is none. It is called after State.
+	// Candidate returns the cluster-wide report of the newest candidate, or nil. It is called after State.
 	Candidate() *candidate.Report
-	// Tail shows what happens on all nodes.
+	// Tail returns the hub that streams events from all nodes.
 	Tail() *tail.Hub
 	// Snapshot writes a snapshot of the store now.
 	Snapshot(ctx context.Context) error
-	// DefaultNamespace is the namespace of requests that name none, empty if they are refused.
+	// DefaultNamespace returns the namespace for requests that name none, or "" if those are rejected.
 	DefaultNamespace() string
-	// Metrics has what is counted, without anything else of the program.
+	// Metrics returns DGate's metrics, without the rest of the process's.
 	Metrics() prometheus.Gatherer
-	// Version is that of the program.
+	// Version returns the program's version.
 	Version() string
-	// Logger is for what clients are not told.
+	// Logger returns the logger for details that are withheld from clients.
 	Logger() *zap.Logger
 }
 
@@ -71,9 +69,9 @@ type App interface {
 type Status struct {
 	// ID is the node's identity in the cluster.
 	ID string `json:"id"`
-	// Name is what people call the node.
+	// Name is the node's human-readable name.
 	Name string `json:"name"`
-	// ClusterID is what all members have in common.
+	// ClusterID identifies the cluster.
 	ClusterID string `json:"clusterId"`
 	// Address is where other nodes reach this one, empty if they cannot.
 	Address string `json:"address"`
@@ -81,9 +79,9 @@ type Status struct {
 	Role string `json:"role"`
 	// Leader is the id of the leader, empty if there is none.
 	Leader string `json:"leader"`
-	// LeaderAddress is where the leader is, empty if there is none or if it is alone.
+	// LeaderAddress is the leader's address, empty if there is no leader or it runs standalone.
 	LeaderAddress string `json:"leaderAddress"`
-	// Term counts elections.
+	// Term is the Raft term.
 	Term uint64 `json:"term"`
 	// Index is the last entry of the node's log.
 	Index uint64 `json:"index"`
@@ -91,44 +89,43 @@ type Status struct {
 	Applied uint64 `json:"applied"`
 	// Hash is equal on all nodes that have applied the same entries.
 	Hash string `json:"hash"`
-	// FaultTolerance is how many more voters can fail now before changes are impossible.
+	// FaultTolerance is how many more voters can fail before the cluster loses quorum.
 	FaultTolerance int `json:"faultTolerance"`
-	// Table is what requests are served from.
+	// Table describes the routing table in use.
 	Table TableStatus `json:"table"`
-	// Storage is "ok", or what the node cannot read or write.
+	// Storage is "ok", or describes a read or write failure.
 	Storage string `json:"storage"`
-	// Joining says why the node takes part in no cluster, empty if it does.
+	// Joining is why the node has not joined a cluster, empty if it has.
 	Joining string `json:"joining,omitempty"`
-	// Removed tells that the node was taken out of the cluster.
+	// Removed is true if the node was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
-	// Superseded tells that another process has the same identity, and was started later.
+	// Superseded is true if a process started later has the same identity.
 	Superseded bool `json:"superseded,omitempty"`
-	// Elsewhere says that the cluster was recovered without this node, and goes on under another id,
-	// empty if it does not.
+	// Elsewhere is set if the cluster was recovered without this node and continues under another ID.
 	Elsewhere string `json:"elsewhere,omitempty"`
-	// Apart says why the node hears of no leader although others are there: secret, name or clock differ,
-	// or nobody reaches its address. It is empty otherwise.
+	// Apart is why the node has no leader although peers are running: the secret, name or clock differs, or its
+	// address is unreachable. It is empty otherwise.
 	Apart string `json:"apart,omitempty"`
-	// Diverged says how the node's data differ from the leader's, empty if they do not.
+	// Diverged describes how the node's state differs from the leader's, if it does.
 	Diverged string `json:"diverged,omitempty"`
-	// Halted says why the node applies no changes any more, empty if it does.
+	// Halted is why the node has stopped applying log entries, if it has.
 	Halted string `json:"halted,omitempty"`
-	// Secrets says why secrets cannot be read, empty if they can.
+	// Secrets is why secrets cannot be read, empty if they can.
 	Secrets string `json:"secrets,omitempty"`
-	// Rebuilt says why the node had to rebuild its data when it started, empty if it had not.
+	// Rebuilt is why the node rebuilt its state at startup, if it did.
 	Rebuilt string `json:"rebuilt,omitempty"`
 	// Backup describes this node's scheduled backups, if it has any.
 	Backup *BackupStatus `json:"backup,omitempty"`
-	// Members are the nodes of the cluster; only the status of the cluster has them.
+	// Members lists the cluster's nodes. It is set only in the cluster status.
 	Members []Member `json:"members"`
 	// Services are this node's problems with the secrets, the discovery and the upstreams of services.
 	Services []string `json:"services,omitempty"`
-	// Candidates describe the rehearsals and canaries, and how recent canaries have ended; only the status of the cluster
-	// has them.
+	// Candidates describe the rehearsals and canaries, and how recent canaries have ended. It is set only in the
+	// cluster status.
 	Candidates []string `json:"candidates,omitempty"`
-	// Next says what to do now, what matters most first; only the status of the cluster has it.
+	// Next lists suggested actions, most important first. It is set only in the cluster status.
 	Next []string `json:"next"`
-	// Clustered tells whether the configuration has a cluster that others can join.
+	// Clustered is true if the configuration has a cluster that other nodes can join.
 	Clustered bool `json:"-"`
 }
 
@@ -136,8 +133,8 @@ type Status struct {
 type TableStatus struct {
 	// Index is the last entry that is compiled into the table.
 	Index uint64 `json:"index"`
-	// Error says why a later entry is not, empty if all is well.
+	// Error is why a later entry failed to compile, if one did.
 	Error string `json:"error,omitempty"`
-	// Policies says which policies this node cannot make, empty if it can make all. What uses them is answered 503.
+	// Policies describes the policies that failed to load on this node, if any. Routes that use them respond with 503.
 	Policies string `json:"policies,omitempty"`
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// apply makes several changes, all or none; with dryRun it says what it would do.
+// apply applies several changes atomically. With dryRun it only reports their effects.
 func apply(c *call) (*reply, error) {
 	dryRun, err := c.flag("dryRun")
 	if err != nil {
@@ -46,7 +46,7 @@ func (c *call) applyOrPlan(changes []change.Change, dryRun bool) (body adminapi.
 	return applyBodyOf(changes, all), all.Warnings, err
 }
 
-// applyBodyOf is the data for changes that were made.
+// applyBodyOf builds the response body for applied changes.
 func applyBodyOf(changes []change.Change, all change.Results) adminapi.Applied {
 	body := adminapi.Applied{Index: all.Transaction, Results: []adminapi.Effect{}}
 	for i, r := range all.Each {
@@ -85,7 +85,7 @@ func outcome(c change.Change, created, changed bool) adminapi.Effect {
 	return one
 }
 
-// flag reads a switch of the query.
+// flag parses a boolean query parameter.
 func (c *call) flag(name string) (bool, error) {
 	switch c.r.URL.Query().Get(name) {
 	case "", "false":

@@ -36,11 +36,10 @@ func (s *BackupStatus) warning() string {
 	return fmt.Sprintf("this node's scheduled backups to %s are failing, and %s: %s", s.Dir, last, s.Error)
 }
 
-// maxBackup bounds what is taken as a backup, in bytes.
+// maxBackup limits the size of an uploaded backup, in bytes.
 const maxBackup = 64 << 30
 
-// clusterBackup answers with a backup. It is written as it is made: if it breaks off, so does the
-// connection, and a backup without its end is not accepted by anybody.
+// clusterBackup streams a backup. A failure midway aborts the connection; a truncated backup never passes verification.
 func clusterBackup(c *call) (*reply, error) {
 	c.audit("writing a backup")
 	to := &laterWriter{c: c}
@@ -48,15 +47,15 @@ func clusterBackup(c *call) (*reply, error) {
 	switch {
 	case err != nil && to.began:
 		c.log.Error("backup interrupted", zap.Error(err))
-		panic(http.ErrAbortHandler) // the status has been sent; this tells the client
+		panic(http.ErrAbortHandler) // the status has been sent; aborting signals the failure
 	case err != nil:
-		return nil, clash(err)
+		return nil, withConflictStatus(err)
 	}
 	to.begin()
 	return &reply{sent: true}, nil
 }
 
-// laterWriter sends the header of an answer with the first bytes of its body.
+// laterWriter delays the response header until the first write.
 type laterWriter struct {
 	c     *call
 	began bool
@@ -82,7 +81,7 @@ func (w *laterWriter) Write(data []byte) (int, error) {
 	return w.c.w.Write(data)
 }
 
-// clusterRestore replaces everything with a backup that is the body. It warns about the credentials that this revives.
+// clusterRestore replaces the state with the backup in the request body. It warns about the credentials that this revives.
 func clusterRestore(c *call) (*reply, error) {
 	c.audit("restoring a backup")
 	var warnings []string

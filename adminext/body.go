@@ -11,32 +11,32 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// How slow an upload may be. Caddy's admin server gives a whole request ten seconds, too few for
-// a module over a thin line; so the deadline is moved as long as bytes arrive.
+// Limits on slow uploads. Caddy's admin server allows ten seconds for a whole request, too little for a module over a
+// slow link, so the deadline is extended while bytes keep arriving.
 const (
 	uploadPause = 10 * time.Second // between two reads
 	uploadGrace = 30 * time.Second // before the rate counts
 	uploadRate  = 1 << 10          // bytes per second, on average
 )
 
-// readBody reads the body of a write, as far as the kind allows.
+// readBody reads the request body, up to the kind's size limit.
 func readBody(w http.ResponseWriter, r *http.Request, kind *resource.Kind) ([]byte, error) {
 	return readUpTo(kind.MaxBody, sourceLimits[kind.Name], w, r)
 }
 
-// readUpTo reads a body of at most limit bytes. The hint completes the refusal of a larger one.
+// readUpTo reads a body of at most limit bytes. The hint is appended to the error for a larger one.
 func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	tooLarge := resource.Errorf(resource.TooLarge, "the body is larger than %d bytes%s", limit, hint)
 	if r.ContentLength > limit {
-		w.Header().Set("Connection", "close") // rather than read what nobody wants
+		w.Header().Set("Connection", "close") // avoid draining the body
 		return nil, tooLarge
 	}
 	deadline := http.NewResponseController(w)
 	body := http.MaxBytesReader(w, r.Body, limit)
 	data, err := io.ReadAll(&patientReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
-	// The change itself may take as long as it takes: no deadline of the upload may end it. A time
-	// that is far away rather than none, for which a site with read_body would put its own back.
-	// Not every writer has deadlines; then there was none to move either.
+	// The upload's deadline must not cancel the change that follows. Use a distant deadline rather than none, because
+	// a site with read_body would then restore its own. The error is ignored: if the writer does not support
+	// deadlines, none was set.
 	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour))
 	var over *http.MaxBytesError
 	switch {
@@ -50,13 +50,12 @@ func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) 
 	return data, nil
 }
 
-// sourceLimits are what matters to people where the bound of the body is not it: base64 is larger
-// than what it stands for.
+// sourceLimits are hints for kinds whose user-facing limit is below the body limit, because of base64.
 var sourceLimits = map[string]string{
 	"module": fmt.Sprintf("; module source is limited to %d MiB", resource.MaxModuleSize>>20),
 }
 
-// patientReader moves the deadline before each read, as long as there is progress.
+// patientReader extends the deadline before each read, as long as the upload makes progress.
 type patientReader struct {
 	from     io.Reader
 	deadline func(time.Time) error
@@ -71,7 +70,7 @@ func (p *patientReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// next is when a read that begins now must have brought something.
+// next returns the deadline for a read that starts now.
 func (p *patientReader) next(now time.Time) time.Time {
 	pause := now.Add(uploadPause)
 	total := p.start.Add(uploadGrace + time.Duration(p.read)*time.Second/uploadRate)

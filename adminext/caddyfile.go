@@ -10,8 +10,8 @@ import (
 
 func init() {
 	httpcaddyfile.RegisterHandlerDirective("dgate_admin", parseSite)
-	// Before all that answers or hands requests to routes of their own; after what authenticates,
-	// which a script of dgate_js may do too.
+	// Before handlers that respond or invoke other routes, and after authentication, which a dgate_js script may also
+	// perform.
 	httpcaddyfile.RegisterDirectiveOrder("dgate_admin", httpcaddyfile.Before, "invoke")
 
 	httpcaddyfile.RegisterHandlerDirective("dgate_probes", func(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {

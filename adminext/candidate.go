@@ -43,8 +43,8 @@ func (c *call) visibleCandidates() ([]*change.Candidate, error) {
 	return slices.DeleteFunc(all, func(one *change.Candidate) bool { return !c.rights.seesCandidate(one.Namespace) }), err
 }
 
-// selectCandidate returns the one that the query names by id or namespace, or else the only one in question. With
-// preferRunning, finished ones are not in question if one is running.
+// selectCandidate returns the candidate that the query selects by id or namespace, or else the only visible one. With
+// preferRunning, finished candidates are ignored if one is running.
 func (c *call) selectCandidate(preferRunning bool) (*candidate.Record, error) {
 	all, err := c.visibleCandidates()
 	if err != nil {
@@ -106,7 +106,7 @@ func listCandidates(c *call) (*reply, error) {
 	return okReply(reports, err)
 }
 
-// candidateReport shows how a candidate does. By its id, a canary is found in the history after it is gone.
+// candidateReport responds with a candidate's report. A deleted canary can still be found in the history by its ID.
 func candidateReport(c *call) (*reply, error) {
 	rec, err := c.selectCandidate(true)
 	if err == nil {
@@ -130,7 +130,7 @@ func candidateReport(c *call) (*reply, error) {
 	return okReply(report, nil)
 }
 
-// tryCandidate tries changes, which come as for apply.
+// tryCandidate starts a candidate. The body is the same as for apply.
 func tryCandidate(c *call) (*reply, error) {
 	record, err := readTrial(c.r.URL.RawQuery)
 	if err != nil {
@@ -150,7 +150,7 @@ func tryCandidate(c *call) (*reply, error) {
 	return dataReply(http.StatusOK, c.reportOf(record), results.Warnings), nil
 }
 
-// promoteCandidate makes the changes of a candidate.
+// promoteCandidate applies a candidate's changes.
 func promoteCandidate(c *call) (*reply, error) {
 	rec, err := c.selectCurrent(false)
 	if err != nil {
@@ -168,7 +168,7 @@ func promoteCandidate(c *call) (*reply, error) {
 	return dataReply(http.StatusOK, applyBodyOf(changes, results), results.Warnings), nil
 }
 
-// endCandidate ends a candidate, and forgets it. The response has the last report.
+// endCandidate stops and deletes a candidate. The response has the last report.
 func endCandidate(c *call) (*reply, error) {
 	rec, err := c.selectCurrent(true)
 	if err != nil {

@@ -17,7 +17,7 @@ const (
 	defaultMaxErrors = 0.01
 )
 
-// readTrial reads how a candidate is to be tried.
+// readTrial parses the rehearsal or canary parameters of a query.
 func readTrial(rawQuery string) (*candidate.Record, error) {
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {

@@ -13,33 +13,33 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Cluster is what the admin API can do with the cluster that the node is in, or could be in.
+// Cluster is the set of cluster operations behind the admin API.
 type Cluster interface {
-	// Members are the nodes of the cluster, asked how they are. It takes about a second at most.
+	// Members lists the cluster's nodes and queries their status. It takes about a second at most.
 	Members(ctx context.Context) ([]Member, error)
 	// Join makes this node a member of the cluster that has a member at one of the addresses.
 	Join(ctx context.Context, addresses []string) error
-	// Remove takes a member out. It refuses what would leave no majority, unless force is set.
+	// Remove removes a member. Unless force is set, it fails if that would leave no quorum.
 	Remove(ctx context.Context, id string, force bool) error
-	// Leave takes this node out.
+	// Leave removes this node from the cluster.
 	Leave(ctx context.Context) error
-	// Transfer makes another member the leader, any that is up to date if none is named.
+	// Transfer transfers leadership to a member, or to any up-to-date one if to is empty.
 	Transfer(ctx context.Context, to string) error
-	// Recover makes a new cluster of this node alone. If last is not 0 and the node's log ends
-	// before it, it is refused.
+	// Recover turns this node into a new single-node cluster. It fails if last is not 0 and the node's log ends
+	// before that index.
 	Recover(ctx context.Context, last uint64) error
 	// Backup writes everything that users have stored.
 	Backup(ctx context.Context, w io.Writer) error
 	// Restore replaces everything that users have stored, on all nodes.
 	Restore(ctx context.Context, r io.Reader) error
-	// Token is what another node needs to join: a secret.
+	// Token returns the join token, which is a secret.
 	Token(ctx context.Context) (string, error)
 }
 
 // maxRequest bounds the bodies of requests about the cluster.
 const maxRequest = 64 << 10
 
-// readRequest reads a body of JSON into to. An empty one changes nothing.
+// readRequest decodes a JSON body into to. An empty body leaves it unchanged.
 func (c *call) readRequest(to any) error {
 	data, err := readUpTo(maxRequest, "", c.w, c.r)
 	if err != nil || len(data) == 0 {
@@ -55,7 +55,7 @@ func clusterStatus(c *call) (*reply, error) {
 	return okReply(c.fullStatus())
 }
 
-// fullStatus asks the members too, and says what to do next.
+// fullStatus returns the node's status with members, candidates and next steps.
 func (c *call) fullStatus() (Status, error) {
 	status, err := c.app.Status(c.r.Context())
 	if err != nil {
@@ -68,7 +68,7 @@ func (c *call) fullStatus() (Status, error) {
 		return Status{}, err
 	}
 	status.FaultTolerance = tolerance(status.Members)
-	status.Next = next(status)
+	status.Next = nextSteps(status)
 	return status, nil
 }
 
@@ -125,11 +125,11 @@ func clusterTransfer(c *call) (*reply, error) {
 }
 
 const (
-	transferWait = 2 * time.Second       // until who leads is known here
-	transferPoll = 20 * time.Millisecond // there is nobody who tells
+	transferWait = 2 * time.Second       // for this node to learn of the new leader
+	transferPoll = 20 * time.Millisecond // there is no notification to wait on
 )
 
-// awaitLeader waits until this node knows who leads, for a moment.
+// awaitLeader waits up to transferWait for this node to learn of a leader.
 func (c *call) awaitLeader() {
 	ctx, cancel := context.WithTimeout(c.r.Context(), transferWait)
 	defer cancel()
@@ -163,28 +163,27 @@ func clusterRecover(c *call) (*reply, error) {
 	return c.done(c.app.Operations().Recover(c.r.Context(), request.LastIndex))
 }
 
-// audit logs what somebody has asked for.
+// audit logs an operation with the caller's address and identity.
 func (c *call) audit(what string, fields ...zap.Field) {
 	c.log.Info("admin API: "+what, append(fields, zap.String("remote", c.r.RemoteAddr), zap.String("author", c.rights.Author))...)
 }
 
-// done answers a change of the cluster with how the node is afterwards.
+// done responds to a cluster operation with the node's resulting status.
 func (c *call) done(err error, warnings ...string) (*reply, error) {
 	if err != nil {
-		return nil, clash(err)
+		return nil, withConflictStatus(err)
 	}
 	status, err := c.app.Status(c.r.Context())
 	if err != nil {
 		return nil, err
 	}
-	status.Members, _ = c.members() // it has been done, whether the others answer or not
-	status.Next = next(status)
+	status.Members, _ = c.members() // the operation succeeded even if members do not respond
+	status.Next = nextSteps(status)
 	return dataReply(http.StatusOK, status, warnings), nil
 }
 
-// clash gives conflicts the status that they have about clusters. Those of resources are answered
-// as the original DGate did.
-func clash(err error) error {
+// withConflictStatus maps conflicts in cluster operations to 409. Resource conflicts are 400, as in the original DGate.
+func withConflictStatus(err error) error {
 	if _, own := errors.AsType[*statusError](err); own {
 		return err
 	}

@@ -16,13 +16,13 @@ func etag(version uint64) string { return `"` + strconv.FormatUint(version, 10) 
 // tags are the values of If-Match or If-None-Match.
 type tags struct {
 	given, any bool
-	// versions are those of tags that could be ours.
+	// versions holds the tags that parse as resource versions.
 	versions []uint64
 	// strong is false if one of the tags is weak.
 	strong bool
 }
 
-// has tells whether a resource at this version, 0 if it does not exist, matches.
+// has reports whether a version matches. Version 0 means that the resource does not exist.
 func (t tags) has(version uint64) bool {
 	return version != 0 && (t.any || slices.Contains(t.versions, version))
 }
@@ -64,7 +64,7 @@ func cutQuoted(text string) (tag, rest string, ok bool) {
 	return tag, rest, ok && (rest == "" || rest[0] == ',')
 }
 
-// codings are what servers and proxies append to a tag when they compress.
+// codings are the suffixes that servers and proxies append to an ETag when they compress.
 var codings = []string{"-gzip", "-zstd", "-br"}
 
 // versionOf undoes etag.
@@ -76,7 +76,7 @@ func versionOf(tag string) (uint64, bool) {
 	return version, err == nil && version != 0 && etag(version) == `"`+tag+`"`
 }
 
-// preconditions are what a request demands of the resource it is about.
+// preconditions are a request's If-Match and If-None-Match headers.
 type preconditions struct{ match, noneMatch tags }
 
 func parsePreconditions(h http.Header) (preconditions, error) {
@@ -91,13 +91,13 @@ func parsePreconditions(h http.Header) (preconditions, error) {
 	case match.given && noneMatch.given:
 		return preconditions{}, resource.Errorf(resource.BadRequest, "If-Match and If-None-Match cannot be used together")
 	case match.given && !match.strong:
-		// A weak tag says that bytes may differ; it must not decide what is overwritten.
+		// A weak tag does not guarantee identical bytes, so it cannot guard a write.
 		return preconditions{}, resource.Errorf(resource.PreconditionFailed, `If-Match needs strong ETags, without W/`)
 	}
 	return preconditions{match, noneMatch}, nil
 }
 
-// read judges a GET: whether to answer, or to say that nothing changed.
+// read evaluates the preconditions of a GET. If unchanged is true, the response is 304.
 func (p preconditions) read(version uint64) (unchanged bool, err error) {
 	if p.match.given && !p.match.has(version) {
 		return false, resource.Errorf(resource.PreconditionFailed, "the resource is not at that version")
@@ -105,8 +105,8 @@ func (p preconditions) read(version uint64) (unchanged bool, err error) {
 	return p.noneMatch.given && p.noneMatch.has(version), nil
 }
 
-// write makes the condition that is checked when the change is applied. What a condition cannot
-// say is decided on the version that is there now, and then that version is the condition.
+// write returns the condition to check when the change is applied. Preconditions that a Condition cannot express are
+// evaluated against the current version, which then becomes the condition.
 func (p preconditions) write(current func() (uint64, error)) (state.Condition, error) {
 	failed := resource.Errorf(resource.PreconditionFailed, "the resource is not at a version that the request allows")
 	switch {

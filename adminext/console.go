@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/console"
 )
 
-// front answers browsers with the console, and programs with the banner.
+// front serves the console to browsers and the banner to other clients.
 func front(c *call) (*reply, error) {
 	if !console.Wanted(c.r) {
 		c.w.Header().Add("Vary", "Accept")
@@ -16,7 +16,7 @@ func front(c *call) (*reply, error) {
 		}
 		return banner(c)
 	}
-	if !strings.HasSuffix(c.r.URL.Path, "/") { // where the files are is relative to it
+	if !strings.HasSuffix(c.r.URL.Path, "/") { // asset URLs are relative to the page
 		rep := emptyReply(http.StatusPermanentRedirect)
 		rep.header.Set("Location", prefix+"/")
 		return rep, nil
@@ -24,15 +24,14 @@ func front(c *call) (*reply, error) {
 	return &reply{sent: true}, console.Serve(c.w, c.r, console.Page)
 }
 
-// consoleFile answers with a file of the console.
+// consoleFile returns the endpoint that serves one of the console's files.
 func consoleFile(name string) methods {
 	return methods{http.MethodGet: {alive: true, need: free, run: func(c *call) (*reply, error) {
 		return &reply{sent: true}, console.Serve(c.w, c.r, name)
 	}}}
 }
 
-// forConsole tells whether a request is for the page that asks a browser for a token. There is nothing of the
-// store in it.
+// forConsole reports whether a request is for the console page, which prompts for a token and contains no stored data.
 func forConsole(r *http.Request) bool {
 	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.EscapedPath() == "/"+prefix+"/" && console.Wanted(r)
 }

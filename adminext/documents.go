@@ -10,8 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// v1Documents are the endpoints of the original DGate for the documents of a collection, which is
-// in the query, or for one that is in the body.
+// v1Documents are the original DGate's endpoints for a collection named in the query, or a document in the body.
 var v1Documents = methods{
 	http.MethodGet:    {run: listDocumentsV1, need: reads},
 	http.MethodPut:    {run: putDocumentV1, need: writes},
@@ -25,14 +24,13 @@ var v1Document = methods{
 	http.MethodDelete: {run: deleteDocumentV1, need: writes},
 }
 
-// documents is the listing beside the item endpoints: /document/<namespace>/<collection>. It is
-// for administrators, whom no collection is private to.
+// documents is the listing that accompanies the item endpoints: /document/<namespace>/<collection>. Unlike the v1
+// listing, it also serves private collections.
 var documents = methods{
 	http.MethodGet: {run: listDocuments, need: reads},
 }
 
-// documentsBody is how the original DGate lists documents, and data and status_code, which its
-// own command line looks for.
+// documentsBody is the original DGate's document listing, plus data and status_code, which its CLI expects.
 type documentsBody struct {
 	Collection string            `json:"collection"`
 	Count      int               `json:"count"`
@@ -107,7 +105,7 @@ func putDataV1(c *call) (*reply, error) {
 	return c.storeV1(obj, nil)
 }
 
-// decodeData reads a body that is the data of a document. Its end is in the query.
+// decodeData reads the body as a document's data, and its expiry from the query.
 func (c *call) decodeData(key resource.Key) (resource.Object, error) {
 	body, err := readBody(c.w, c.r, c.kind)
 	if err != nil {
@@ -183,7 +181,7 @@ func (c *call) discardV1(key resource.Key) (*reply, error) {
 	return emptyReply(quirkOf(c.kind.Name).deleted), nil
 }
 
-// queried is the key of a document in the collection that the query names.
+// queried returns the key of a document in the collection named by the query.
 func (c *call) queried(id string) (resource.Key, error) {
 	query := c.r.URL.Query()
 	namespace, err := c.namespace(query.Get("namespace"))
@@ -205,7 +203,7 @@ func (c *call) collection(of resource.Key) (*resource.Collection, error) {
 	return collection, err
 }
 
-// readable refuses what the original DGate did not show: documents of private collections.
+// readable rejects documents of private collections, as the original DGate did.
 func (c *call) readable(key resource.Key) error {
 	collection, err := c.collection(key)
 	if err == nil && collection.Visibility == resource.Private {
@@ -214,10 +212,10 @@ func (c *call) readable(key resource.Key) error {
 	return err
 }
 
-// removal is how many documents one change removes.
+// removal is the number of documents deleted per transaction.
 const removal = 1000
 
-// removeAll removes the documents of a collection, many with one change.
+// removeAll deletes all documents of a collection, in batches.
 func (c *call) removeAll(of resource.Key) error {
 	pre, err := parsePreconditions(c.r.Header)
 	switch {
@@ -238,7 +236,7 @@ func (c *call) removeAll(of resource.Key) error {
 		result, err := c.app.Writer().Apply(c.r.Context(), changes...)
 		c.written = max(c.written, result.Index)
 		c.warnInHeader(result.Warnings)
-		if err != nil && resource.CodeOf(err) != resource.NotFound { // somebody else removed one of them
+		if err != nil && resource.CodeOf(err) != resource.NotFound { // NotFound: one was deleted concurrently
 			return err
 		}
 	}

@@ -9,32 +9,32 @@ import (
 type DomainStatus struct {
 	// TLS is the field tls of the domain: auto, each or off.
 	TLS string `json:"tls"`
-	// Certificate is the one that the domain brings along, or null.
+	// Certificate is the domain's own certificate, or null.
 	Certificate *CertificateStatus `json:"certificate"`
-	// Names are those that the domain names, and those under its wildcards that certificates are known for.
+	// Names lists the domain's names, and names under its wildcards that have a known certificate.
 	Names []NameStatus `json:"names"`
 	// More is how many names there are beyond those in Names.
 	More int `json:"more,omitempty"`
-	// Warnings tell what needs attention.
+	// Warnings lists problems that need attention.
 	Warnings []string `json:"warnings"`
 }
 
 // CertificateStatus describes a certificate.
 type CertificateStatus struct {
-	// Names are those that it is for.
+	// Names lists the names that the certificate covers.
 	Names []string `json:"names"`
-	// Issuer has signed it.
+	// Issuer is the certificate's issuer.
 	Issuer string `json:"issuer"`
-	// Serial is its number, as hexadecimal digits.
+	// Serial is the serial number, in hexadecimal.
 	Serial string `json:"serial"`
-	// NotBefore and NotAfter are when it is valid.
+	// NotBefore and NotAfter bound the validity period.
 	NotBefore time.Time `json:"notBefore"`
 	NotAfter  time.Time `json:"notAfter"`
 }
 
 // NameStatus is what this node knows of the certificate of one name.
 type NameStatus struct {
-	// Name is the name.
+	// Name is the host name.
 	Name string `json:"name"`
 	// Source says where its certificate comes from: own (a domain), issued, or none.
 	Source string `json:"source"`
@@ -47,18 +47,18 @@ type NameStatus struct {
 	NotAfter  *time.Time `json:"notAfter,omitempty"`
 	// Storage is the directory of an issued certificate in Caddy's storage.
 	Storage string `json:"storage,omitempty"`
-	// Reason says why none is obtained: another domain decides, or the domain does not allow it.
+	// Reason is why no certificate is obtained: another domain takes precedence, or this one does not allow it.
 	Reason string `json:"reason,omitempty"`
-	// Error is why the last attempt to obtain one has failed, in the words of the issuer; ErrorType is the
-	// type of an ACME problem, and ErrorTime when it was.
+	// Error is the issuer's message for the last failed attempt to obtain a certificate. ErrorType is its ACME
+	// problem type, and ErrorTime its time.
 	Error     string     `json:"error,omitempty"`
 	ErrorType string     `json:"errorType,omitempty"`
 	ErrorTime *time.Time `json:"errorTime,omitempty"`
-	// Obtaining is since when this node is obtaining one.
+	// Obtaining is when this node started its current attempt.
 	Obtaining *time.Time `json:"obtaining,omitempty"`
-	// NextTry is when it is tried again; otherwise that is with the next client.
+	// NextTry is the time of the next attempt. If it is unset, the next client triggers one.
 	NextTry *time.Time `json:"nextTry,omitempty"`
-	// Lock is the id of the node that is obtaining one, if the storage is that of DGate.
+	// Lock is the ID of the node that is obtaining the certificate, if DGate's storage is used.
 	Lock string `json:"lock,omitempty"`
 }
 

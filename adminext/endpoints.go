@@ -8,18 +8,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Endpoints lists what the admin API answers, as in "GET /dgate/api/v1/route/{namespace}/{name}".
+// Endpoints lists the admin API's endpoints, as in "GET /dgate/api/v1/route/{namespace}/{name}".
 func Endpoints() []string { return slices.Sorted(maps.Keys(Needs())) }
 
-// Need is the least that a token must have for an endpoint.
+// Need is the minimum permission that an endpoint requires.
 type Need struct {
 	// Role is one of [resource.Roles], "" if no token is needed.
 	Role string
-	// Everywhere tells that the token must be for all namespaces.
+	// Everywhere is true if the token must cover all namespaces.
 	Everywhere bool
 }
 
-// Needs has what each of the [Endpoints] needs.
+// Needs returns the permission required by each of the [Endpoints].
 func Needs() map[string]Need {
 	paths := [][]string{{"cluster", "members", "{id}"}, {"history", "{index}"}, {"history", "{index}", "revert"}}
 	for _, p := range nodePaths {

@@ -27,11 +27,10 @@ var statuses = map[resource.Code]int{
 	resource.Internal:           http.StatusInternalServerError,
 }
 
-// retryAfter is what clients are told to wait when trying again makes sense.
+// retryAfter is the Retry-After value for retryable errors, in seconds.
 const retryAfter = "1"
 
-// statusError is an error that is answered with another status than that of its code. Its text is
-// shown to clients whatever its code.
+// statusError overrides the HTTP status of an error's code. Its message is shown to clients even for internal errors.
 type statusError struct {
 	status int
 	err    error
@@ -40,7 +39,7 @@ type statusError struct {
 func (e *statusError) Error() string { return e.err.Error() }
 func (e *statusError) Unwrap() error { return e.err }
 
-// refuse makes an error with a status of its own.
+// refuse returns an error with an explicit HTTP status.
 func refuse(status int, code resource.Code, format string, args ...any) error {
 	return &statusError{status, resource.Errorf(code, format, args...)}
 }
@@ -52,8 +51,8 @@ type errorBody struct {
 	Fields []*resource.FieldError `json:"fields,omitempty"`
 }
 
-// errorReply is the only place where an error becomes an HTTP status. internal tells that the
-// client was not told what happened, so that somebody else must be.
+// errorReply is the only place where an error becomes an HTTP status. If internal is true, the response hides the
+// cause and the caller must log it.
 func errorReply(err error) (rep *reply, internal bool) {
 	if errors.Is(err, state.ErrClosed) && resource.CodeOf(err) == resource.Internal {
 		err = resource.Errorf(resource.OutcomeUnknown, "the node is shutting down; ask another node whether a change has been applied")
@@ -82,7 +81,7 @@ func errorReply(err error) (rep *reply, internal bool) {
 	return rep, internal
 }
 
-// methodError is the refusal of a method that a path does not have.
+// methodError rejects a method that the path does not support.
 type methodError struct{ allow string }
 
 func (e *methodError) Error() string { return "method not allowed; this path supports " + e.allow }

@@ -12,7 +12,7 @@ import (
 // maxExplained bounds the description of a request.
 const maxExplained = 1 << 20
 
-// explained tells where a request would go. It changes nothing; it is a POST since the request has a body.
+// explained describes how a request would be routed. It changes nothing, and is a POST only because it takes a body.
 func explained(c *call) (*reply, error) {
 	data, err := readUpTo(maxExplained, "", c.w, c.r)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/caddyserver/caddy/v2"
 )
 
-// Next is what a status says is to do.
-var Next = next
+// Next returns the suggested actions for a status.
+var Next = nextSteps
 
 // contextWith is the context of a request with a replacer, as Caddy's server has it.
 func contextWith(r *http.Request, repl *caddy.Replacer) context.Context {

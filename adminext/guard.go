@@ -19,9 +19,9 @@ func demandsCertificates(server *caddyhttp.Server) bool {
 	})
 }
 
-// guarded tells whether something that is known to authenticate comes before the handler that is
-// being provisioned: an authentication handler, or a reverse proxy that asks another server first. It does
-// not know which requests they are for, nor what other handlers do, nor the order inside one route.
+// guarded reports whether a known authenticator precedes the handler being provisioned: an authentication handler, or
+// a reverse proxy that consults another server first. It ignores matchers, other handlers, and the order within a
+// route.
 func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
 	lists := []caddyhttp.RouteList{server.Routes}
 	for _, parent := range ctx.Modules() {
@@ -32,8 +32,8 @@ func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
 	return slices.ContainsFunc(lists, authenticates)
 }
 
-// authenticates tells whether the routes of a list authenticate, as far as the one that is being
-// provisioned: the first whose handlers are still JSON.
+// authenticates reports whether any route authenticates, up to and including the one being provisioned, which is the
+// first whose handlers are still raw JSON.
 func authenticates(routes caddyhttp.RouteList) bool {
 	for _, route := range routes {
 		if slices.ContainsFunc(route.Handlers, authenticator) || slices.ContainsFunc(route.HandlersRaw, rawAuthenticator) {
@@ -67,7 +67,7 @@ func rawAuthenticator(raw json.RawMessage) bool {
 	return h.Handler == "authentication" || h.Handler == "reverse_proxy" && len(h.HandleResponse) > 0
 }
 
-// public are the addresses that others than this machine can reach.
+// public returns the listen addresses that other machines can reach.
 func public(listen []string) []string {
 	return slices.DeleteFunc(slices.Clone(listen), func(text string) bool {
 		address, err := caddy.ParseNetworkAddress(text)

@@ -29,24 +29,23 @@ type Handler struct {
 	cross  *http.CrossOriginProtection
 }
 
-// New makes the admin API of the app that lookup gives for each request. log is for requests that
-// find no app.
+// New returns the admin API for the app that lookup returns for each request. log is used when there is no app.
 func New(lookup func() (App, error), log *zap.Logger) *Handler {
 	return &Handler{lookup: lookup, log: log, cross: http.NewCrossOriginProtection()}
 }
 
-// call is one request on its way.
+// call holds the state of one request.
 type call struct {
 	app   App
 	db    *state.DB // nil for endpoints that need no store
 	w     http.ResponseWriter
 	r     *http.Request
 	log   *zap.Logger
-	index uint64 // what the answer is at least as new as
+	index uint64 // the response reflects at least this log index
 	// written is the log entry of the request's change, if the response may be newer than that.
 	written uint64
 
-	rights rights // of whoever sends the request
+	rights rights // of the caller
 	strict bool   // whether warnings fail a change
 	review bool   // whether it is a dry run by a token that may only read
 
@@ -57,12 +56,12 @@ type call struct {
 // ServeHTTP implements [http.Handler].
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &call{w: w, r: r, log: h.log}
-	rep, err := h.answer(c)
+	rep, err := h.dispatch(c)
 	if err != nil {
 		var internal bool
 		rep, internal = errorReply(err)
 		if r.Context().Err() != nil {
-			internal = false // the client left, and that is why
+			internal = false // caused by the client disconnecting
 		}
 		if internal {
 			c.logInternal(err)
@@ -81,12 +80,12 @@ func (c *call) shownIndex() uint64 {
 	return c.db.VersionOf(index)
 }
 
-// logInternal tells the operator what the client is not told.
+// logInternal logs an error whose details are hidden from the client.
 func (c *call) logInternal(err error) {
 	c.log.Error("admin request failed", zap.String("method", c.r.Method), zap.String("path", c.r.URL.Path), zap.Error(err))
 }
 
-// panicError is a bug of ours that a request ran into.
+// panicError is a panic recovered while serving a request.
 type panicError struct {
 	value any
 	stack []byte
@@ -94,8 +93,8 @@ type panicError struct {
 
 func (e *panicError) Error() string { return fmt.Sprintf("panic: %v\n%s", e.value, e.stack) }
 
-// answer does everything but writing. Nothing has been written when it returns.
-func (h *Handler) answer(c *call) (rep *reply, err error) {
+// dispatch authorizes a request and runs its endpoint. The caller writes the reply, unless the endpoint has streamed it.
+func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			if err, ok := p.(error); ok && errors.Is(err, http.ErrAbortHandler) {
@@ -118,7 +117,7 @@ func (h *Handler) answer(c *call) (rep *reply, err error) {
 	}
 	c.log = c.app.Logger()
 	if err := c.identify(); err != nil {
-		return nil, err // without an index, which would tell something about the store
+		return nil, err // without an index, which would leak information about the store
 	}
 	c.index = c.app.Index()
 	if err := cmp.Or(notFound, c.admit(e)); err != nil {
@@ -144,14 +143,14 @@ func (h *Handler) answer(c *call) (rep *reply, err error) {
 	return e.run(c)
 }
 
-// indexOf puts the index into answers that need nothing else of the app.
+// indexOf sets the index for responses that do not otherwise need the app.
 func (h *Handler) indexOf(c *call) {
 	if app, err := h.lookup(); err == nil {
 		c.index = app.Index()
 	}
 }
 
-// open opens the store, and waits for what the request wants to see.
+// open opens the store and waits for the consistency and index that the request asks for.
 func (c *call) open() error {
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
 	defer cancel()
@@ -195,19 +194,19 @@ func (c *call) open() error {
 // endpoint is one method of one path.
 type endpoint struct {
 	run func(*call) (*reply, error)
-	// need is what whoever asks must be allowed to do.
+	// need is the permission that the caller must have.
 	need need
 	// dryRun, if set, replaces need for requests with dryRun=true.
 	dryRun need
-	// alive endpoints answer without the store.
+	// alive endpoints work without opening the store.
 	alive bool
-	// everything is what an endpoint shows or replaces that has all secrets, "" for others. It is
-	// for those who may have them: see [call.trusted].
+	// everything names what the endpoint exposes or replaces, if that includes all secrets. Such endpoints are
+	// restricted by [call.trusted].
 	everything string
 }
 
-// revealing are the endpoints that show something that has all secrets. That is more than reading, so it
-// is a POST; GET is for the machine of the node.
+// revealing returns the endpoints for an operation that exposes all secrets. It requires POST, because that is more
+// than read access; GET is allowed only from the node's own machine.
 func revealing(run func(*call) (*reply, error), what string) methods {
 	e := endpoint{run: run, need: administrates, everything: what}
 	return methods{http.MethodGet: e, http.MethodPost: e}
@@ -236,7 +235,7 @@ func (c *call) route() (endpoint, error) {
 	return endpoint{}, &methodError{allow: found.allow()}
 }
 
-// methodsOf finds a path in the table of the node, or among the resources.
+// methodsOf looks up a path among the node's endpoints, then the resource endpoints.
 func (c *call) methodsOf(segments []string) (methods, error) {
 	for _, p := range nodePaths {
 		if has(segments, p.path...) {
@@ -266,7 +265,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	return found.needing(kind.Name), err
 }
 
-// methodsOfKind finds the path of a resource, or of several, which is in c.key.
+// methodsOfKind returns the resource endpoints for the path in c.key.
 func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 	switch subresource := c.key[min(len(c.key), len(kind.KeyFields())):]; {
 	case kind.Name == "service" && has(subresource, healthSegment):
@@ -298,7 +297,7 @@ func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 	return nil, pageNotFound()
 }
 
-// allow is the value of the header Allow.
+// allow returns the value of the Allow header.
 func (m methods) allow() string {
 	var names []string
 	for name := range m {

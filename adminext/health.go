@@ -40,7 +40,7 @@ type ClusterHealthReporter interface {
 type UpstreamHealth struct {
 	// URL is that of the service.
 	URL string `json:"url"`
-	// Address is what is dialled, host:port.
+	// Address is the dial address, host:port.
 	Address string `json:"address"`
 	// Healthy is false while the upstream is skipped, or fails the service's health checks.
 	Healthy bool `json:"healthy"`

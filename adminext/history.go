@@ -12,14 +12,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// How many transactions one answer lists.
+// Limits on the transactions in one response.
 const (
 	historyLimit    = 50
 	maxHistoryLimit = 1000
 	maxListed       = 100 // changes of each
 )
 
-// historyPath tells whether a path is one of a transaction: history/<index>, or what follows.
+// historyPath reports whether a path is history/<index> or history/<index>/revert.
 func historyPath(segments []string) bool {
 	return len(segments) == 2 && segments[0] == "history" || len(segments) == 3 && segments[0] == "history" && segments[2] == "revert"
 }
@@ -58,7 +58,8 @@ func shown(t *state.Transaction) resource.Transaction {
 	return one
 }
 
-// listHistory lists transactions, the newest one first. Each is whole, also if only one of its changes is asked for.
+// listHistory lists transactions, newest first. A transaction is listed whole even if only one of its changes matches
+// the filter.
 func listHistory(c *call) (*reply, error) {
 	before, err := c.number("before", 0)
 	if err != nil {
@@ -95,7 +96,7 @@ func listHistory(c *call) (*reply, error) {
 	return okReply(all, err)
 }
 
-// wantedHistory tells which transactions the query asks for.
+// wantedHistory returns the transaction filter described by the query.
 func (c *call) wantedHistory() (func(*state.Transaction) bool, error) {
 	query := c.r.URL.Query()
 	author, key := query.Get("author"), resource.Key{Namespace: query.Get("namespace"), Name: query.Get("name")}
@@ -164,14 +165,14 @@ func revert(c *call) (*reply, error) {
 	return c.undo(undo)
 }
 
-// rollbackBody is what to bring back.
+// rollbackBody identifies the version to restore.
 type rollbackBody struct {
 	Kind    string            `json:"kind"`
 	Key     map[string]string `json:"key"`
 	Version uint64            `json:"version"`
 }
 
-// rollback brings back a version of one resource.
+// rollback restores an earlier version of one resource.
 func rollback(c *call) (*reply, error) {
 	var body rollbackBody
 	if err := c.readRequest(&body); err != nil {
@@ -195,7 +196,7 @@ func rollback(c *call) (*reply, error) {
 	return c.undo(undo)
 }
 
-// undo makes the changes that undo others, or says what they would be.
+// undo applies the changes of a revert or rollback, or only reports them in a dry run.
 func (c *call) undo(undo *history.Undo) (*reply, error) {
 	dryRun, err := c.flag("dryRun")
 	if err != nil {
@@ -222,7 +223,7 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 	return dataReply(http.StatusOK, body, append(undo.Warnings, warnings...)), nil
 }
 
-// seenTransaction is a transaction with those of its changes that whoever asks may see, nil without any.
+// seenTransaction returns t with only the changes that the caller may see, or nil if nothing in it is visible.
 func (c *call) seenTransaction(t *state.Transaction) *state.Transaction {
 	if t == nil || len(t.Changes) == 0 && c.rights.everywhere() { // the restore of a backup
 		return t
@@ -243,8 +244,8 @@ func (c *call) seenTransaction(t *state.Transaction) *state.Transaction {
 	return &seen
 }
 
-// wholeTransaction refuses a transaction that has changes which whoever asks may not see. One without any that
-// they may see is as one that does not exist.
+// wholeTransaction rejects a transaction that has changes the caller may not see. If none is visible, it is reported
+// as not found.
 func (c *call) wholeTransaction(index uint64) error {
 	return c.db.View(func(r *state.Reader) error {
 		t, err := r.Transaction(index)

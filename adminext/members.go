@@ -56,7 +56,7 @@ func clusterRemove(c *call) (*reply, error) {
 	return c.removeMember(request.ID, request.Force)
 }
 
-// deleteMember is for clients of the Rust successor.
+// deleteMember exists for compatibility with clients of the Rust successor.
 func deleteMember(c *call) (*reply, error) {
 	return c.removeMember(c.key[0], c.r.URL.Query().Get("force") == "true")
 }

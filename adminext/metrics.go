@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// metrics are those of DGate, and nothing else that Caddy counts, in the text format of Prometheus.
+// metrics serves DGate's metrics, without Caddy's, in the Prometheus text format.
 func metrics(c *call) (*reply, error) {
 	families, err := c.app.Metrics().Gather()
 	if err != nil {
@@ -32,7 +32,7 @@ func metrics(c *call) (*reply, error) {
 	return rep, nil
 }
 
-// seenMetrics are those of the namespaces that whoever asks may see.
+// seenMetrics filters metrics to the namespaces that the caller may see.
 func (c *call) seenMetrics(all []*dto.Metric) []*dto.Metric {
 	if c.rights.everywhere() {
 		return all

@@ -12,11 +12,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// ModuleTest is a request that a module is tried with, as it is given.
+// ModuleTest is a module and a request to run it against.
 type ModuleTest struct {
 	Module  *resource.Module
 	Request explain.Request
-	// Upstream is what upstreams and others that the module asks answer. Empty: what they were asked, as JSON.
+	// Upstream is the stubbed response to the module's upstream and other outgoing requests. If empty, each request
+	// is echoed as JSON.
 	Upstream string
 	// SkipGuards omits the policies that require credentials or an allowed address.
 	SkipGuards bool
@@ -32,22 +33,22 @@ type ModuleTestResult struct {
 	Status int `json:"status"`
 	// Headers are lines as in "Content-Type: text/plain".
 	Headers []string `json:"headers"`
-	// Body is empty if it is no text, and cut if it is long. Size is that of all of it, in bytes.
+	// Body is empty if it is not text, and truncated if it is long. Size is its full length in bytes.
 	Body string `json:"body"`
 	Size int    `json:"size"`
-	// Broken tells that the answer breaks off, because a hook has failed after it had begun.
+	// Broken is true if a hook failed after the response had started, which aborts it.
 	Broken bool `json:"broken,omitempty"`
-	// Took is how long the answer took. Steps are hooks and upstreams, in the order of their ends.
+	// Took is the response time. Steps lists hooks and upstream requests in order of completion.
 	Took  time.Duration `json:"took"`
 	Steps []tail.Step   `json:"steps"`
-	// Lines are what was written to the console, and why a hook has failed.
+	// Lines holds console output and hook errors.
 	Lines []ModuleLine `json:"lines"`
-	// Reason is why a policy has refused, or what went wrong.
+	// Reason is why a policy rejected the request, or another error.
 	Reason string `json:"reason,omitempty"`
-	// Route is the one that has taken the request. OwnRoute tells that it was made for the test.
+	// Route is the route that matched. OwnRoute is true if it was created for the test.
 	Route    string `json:"route,omitempty"`
 	OwnRoute bool   `json:"ownRoute,omitempty"`
-	// Sent are the requests to upstreams and others, which nobody has got.
+	// Sent lists the outgoing requests, which were recorded but not delivered.
 	Sent []string `json:"sent"`
 }
 
@@ -58,7 +59,7 @@ type ModuleLine struct {
 	Text   string `json:"text"`
 }
 
-// testModule tries a module that is not stored. It changes nothing, but runs code: that is for those who may
+// testModule runs a module that is not stored. It changes nothing, but executes code, so it requires permission to
 // store modules.
 func testModule(c *call) (*reply, error) {
 	kind := resource.MustKind("module")
@@ -91,7 +92,7 @@ func testModule(c *call) (*reply, error) {
 	if err := c.rights.in(module.Namespace); err != nil {
 		return nil, err
 	}
-	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // what the module writes is its own
+	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller
 	answer, err := c.app.TestModule(ctx, ModuleTest{module, asked.Request, asked.Upstream, asked.SkipGuards})
 	if err != nil {
 		return nil, err

@@ -69,7 +69,7 @@ var nodePaths = []struct {
 // edge is the role of a node that never votes.
 const edge = "edge"
 
-// banner says who is here.
+// banner identifies the API and the node's role.
 func banner(c *call) (*reply, error) {
 	status, err := c.app.Status(c.r.Context())
 	if err != nil {
@@ -84,13 +84,13 @@ func banner(c *call) (*reply, error) {
 	return rep, nil
 }
 
-// decimalHash is the beginning of a hash as the original DGate wrote its own: a decimal number.
+// decimalHash formats the first 64 bits of a hash in decimal, as the original DGate did.
 func decimalHash(hash string) string {
 	n, _ := strconv.ParseUint(hash[:min(len(hash), 16)], 16, 64)
 	return strconv.FormatUint(n, 10)
 }
 
-// title is a role in the spelling of raft: "Leader".
+// title capitalizes a role as the raft library does: "Leader".
 func title(role string) string {
 	if role == "" {
 		return ""
@@ -98,14 +98,14 @@ func title(role string) string {
 	return strings.ToUpper(role[:1]) + role[1:]
 }
 
-// health is the body of the health checks. The members are sorted.
+// health is the body of the health checks. The JSON fields are sorted.
 type health struct {
 	Error   string `json:"error,omitempty"`
 	Status  string `json:"status"`
 	Version string `json:"version,omitempty"`
 }
 
-// healthz says that the process is running, and not about to exit.
+// healthz reports that the process is running, and not about to exit.
 func healthz(c *call) (*reply, error) {
 	if caddy.Exiting() {
 		return shuttingDown(), nil
@@ -116,8 +116,7 @@ func healthz(c *call) (*reply, error) {
 // readyWait bounds how long a readiness check waits for the app to become ready.
 const readyWait = time.Second
 
-// readyz says whether the node accepts writes. It opens the store, and reports an error in
-// doing so as not being ready.
+// readyz reports whether the node accepts writes. It opens the store, and reports an error in doing so as not being ready.
 func readyz(c *call) (*reply, error) {
 	if c.draining() {
 		return shuttingDown(), nil
@@ -144,16 +143,16 @@ func readyz(c *call) (*reply, error) {
 	return rep, nil
 }
 
-// StorageError is what [App.Ready] answers while the node cannot read or write its storage. It
-// routes as before and takes no changes. The text is shown to clients.
+// StorageError is returned by [App.Ready] while the node cannot read or write its storage. The node keeps routing but
+// accepts no changes. The message is shown to clients.
 type StorageError string
 
 func (e StorageError) Error() string { return string(e) }
 
-// noLeader is the status of a node that knows no leader, in the words of the original DGate.
+// noLeader is the status of a node that knows no leader, as worded by the original DGate.
 const noLeader = "no leader"
 
-// notReady has the words of the original DGate, and our reason if it may be told.
+// notReady returns a 503 with the original DGate's status text, plus the reason unless it is an internal error.
 func (c *call) notReady(err error) *reply {
 	body := health{Status: statusNotReady}
 	failed, storage := errors.AsType[StorageError](err)
@@ -165,7 +164,7 @@ func (c *call) notReady(err error) *reply {
 		if text := err.Error(); text != noLeader {
 			body.Error = text
 		}
-	case code == resource.Internal: // asked every few seconds, it would fill the log at a higher level
+	case code == resource.Internal: // probes are frequent, so a higher level would flood the log
 		c.log.Debug("not ready", zap.Error(err))
 	default:
 		body.Error = err.Error()
@@ -175,10 +174,10 @@ func (c *call) notReady(err error) *reply {
 	return rep
 }
 
-// leaderAddress is where the leader is, or who it is where it has no address.
+// leaderAddress returns the leader's address, or its ID if it has none.
 func (s Status) leaderAddress() string { return cmp.Or(s.LeaderAddress, s.Leader) }
 
-// changelog tells how many changes there were. It has no envelope.
+// changelog responds with the number of changes so far, without an envelope.
 func changelog(c *call) (*reply, error) {
 	log := c.db.Changelog()
 	c.index = log.Index
@@ -205,7 +204,7 @@ func auditRoutes(c *call) (*reply, error) {
 	return dataReply(http.StatusOK, report, nil), nil
 }
 
-// policies tells which policies resources can use on this node, and their options.
+// policies lists the policies available on this node, with their options.
 func policies(*call) (*reply, error) {
 	all, err := policyinfo.List()
 	if err != nil {

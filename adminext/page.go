@@ -18,7 +18,7 @@ const (
 // page is a part of a collection.
 type page struct {
 	limit, offset int
-	after         string // the id that it comes after, in place of an offset
+	after         string // ID to continue after, instead of an offset
 	data          []json.RawMessage
 }
 
@@ -81,7 +81,7 @@ func (c *call) eachDocument(of resource.Key, p page, take func(state.Record) err
 	})
 }
 
-// number reads a number of the query.
+// number parses a non-negative integer query parameter.
 func (c *call) number(name string, absent int) (int, error) {
 	text := c.r.URL.Query().Get(name)
 	if text == "" {

@@ -9,9 +9,9 @@ import (
 // prefix is the first segment of every path.
 const prefix = "dgate"
 
-// splitPath takes a path apart as it was sent, and decodes each segment once. What decodes to a
-// slash or to dots stays inside its segment and so is a name that does not exist. It is false
-// for paths outside of the prefix and for those with an empty segment, such as a trailing slash.
+// splitPath splits the escaped path and decodes each segment once. An encoded slash or dot stays within its segment,
+// so it names a resource that does not exist. ok is false for paths outside the prefix and for those with an empty
+// segment, such as a trailing slash.
 func splitPath(u *url.URL) (segments []string, ok bool) {
 	raw := strings.Split(u.EscapedPath(), "/")
 	if len(raw) < 2 || raw[0] != "" || raw[1] != prefix {
@@ -31,5 +31,5 @@ func splitPath(u *url.URL) (segments []string, ok bool) {
 	return segments, true
 }
 
-// has tells whether segments are exactly want.
+// has reports whether segments equals want.
 func has(segments []string, want ...string) bool { return slices.Equal(segments, want) }

@@ -9,13 +9,13 @@ import (
 type quirk struct {
 	// deleted is the status of a successful DELETE.
 	deleted int
-	// byPath tells that a DELETE may name the resource in the path instead of the body. Not all
-	// kinds have it: Caddy redirects /service//x to /service/x, and whoever follows that with an
-	// empty namespace by mistake must not remove x from the default one.
+	// byPath allows a DELETE to name the resource in the path instead of the body. Not every kind allows it: Caddy
+	// redirects /service//x to /service/x, and a client that left the namespace empty by mistake must not delete x
+	// from the default namespace.
 	byPath bool
-	// absent is the status of a DELETE of what does not exist.
+	// absent is the status of a DELETE of a missing resource.
 	absent int
-	// listsAll tells that a listing for which there is no namespace is one of all namespaces.
+	// listsAll makes a listing without a namespace cover all namespaces.
 	listsAll bool
 }
 
@@ -26,7 +26,7 @@ var quirks = map[string]quirk{
 	"domain":     {absent: http.StatusUnprocessableEntity, listsAll: true},
 }
 
-// quirkOf fills in what all other kinds do.
+// quirkOf returns a kind's quirks with the defaults filled in.
 func quirkOf(kind string) quirk {
 	q := quirks[kind]
 	q.deleted = cmp.Or(q.deleted, http.StatusAccepted)

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// raftAdmin are the commands that the original DGate had below /raftadmin/, by name. Scripts of
-// operators use them. Any node answers: what only the leader can do is handed on to it.
+// raftAdmin holds the original DGate's /raftadmin/ commands, which operators' scripts use. Any node serves them and
+// forwards leader-only operations to the leader.
 var raftAdmin = map[string]func(*call, raftRequest) (*reply, error){
 	"AddVoter":                   addServer,
 	"AddNonvoter":                addServer,
@@ -36,7 +36,7 @@ var raftAdmin = map[string]func(*call, raftRequest) (*reply, error){
 	"readyz":                     raftReady,
 }
 
-// raftChanges are those that change something, which a page or a crawler must not be able to ask for.
+// raftChanges are the commands with side effects. They require POST, so that a link or a crawler cannot trigger them.
 var raftChanges = []string{
 	"AddVoter", "AddNonvoter", "DemoteVoter", "RemoveServer", "LeadershipTransfer", "LeadershipTransferToServer", "Snapshot", "Shutdown",
 }
@@ -80,10 +80,10 @@ func runRaftAdmin(c *call) (*reply, error) {
 	return run(c, request)
 }
 
-// raftDone is the answer to a command that changes something.
+// raftDone returns the response to a command with side effects.
 func (c *call) raftDone(err error) (*reply, error) {
 	if err != nil {
-		return nil, clash(err)
+		return nil, withConflictStatus(err)
 	}
 	c.index = c.app.Index()
 	rep := jsonReply(http.StatusAccepted, struct {
@@ -94,7 +94,7 @@ func (c *call) raftDone(err error) (*reply, error) {
 	return rep, nil
 }
 
-// addServer accepts servers that are members already. Others come by themselves.
+// addServer succeeds only for existing members. New nodes join on their own.
 func addServer(c *call, request raftRequest) (*reply, error) {
 	members, err := c.members()
 	if err != nil {
@@ -177,7 +177,6 @@ func raftLeader(c *call, _ raftRequest) (*reply, error) {
 	}{status.Leader, status.LeaderAddress}), err
 }
 
-// indexReply is an answer that is only a number.
 func indexReply(index uint64) *reply {
 	return jsonReply(http.StatusOK, struct {
 		Index uint64 `json:"index"`
@@ -194,7 +193,7 @@ func raftAppliedIndex(c *call, _ raftRequest) (*reply, error) {
 	return indexReply(status.Applied), err
 }
 
-// raftLastContact answers how long ago the leader has heard of this node.
+// raftLastContact responds with the time since the leader last heard from this node.
 func raftLastContact(c *call, _ raftRequest) (*reply, error) {
 	members, err := c.members()
 	if err != nil {
@@ -246,7 +245,7 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 	}{status.Leader, status.LeaderAddress, code == http.StatusOK, title(status.Role), ready}, nil), nil
 }
 
-// memberPath and raftAdminPath tell the paths that end in a name of the node's own.
+// memberPath reports whether a path is cluster/members/<id>.
 func memberPath(segments []string) bool {
 	return len(segments) == 3 && has(segments[:2], "cluster", "members")
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// reply is an answer before it is written.
+// reply is a buffered response.
 type reply struct {
 	status int
 	header http.Header
@@ -16,11 +16,10 @@ type reply struct {
 	sent   bool // whether it has been written already
 }
 
-// emptyReply is an answer without a body.
 func emptyReply(status int) *reply { return &reply{status: status, header: http.Header{}} }
 
-// jsonReply is an answer with a body. Like the original DGate it escapes nothing but what JSON
-// demands, and ends without a newline.
+// jsonReply returns a JSON response. Like the original DGate, it escapes only what JSON requires and adds no trailing
+// newline.
 func jsonReply(status int, body any) *reply {
 	data, err := resource.PlainJSON(body)
 	if err != nil {
@@ -39,7 +38,7 @@ func textReply(status int, text string) *reply {
 	return rep
 }
 
-// objectBody is the envelope of one resource. The members of envelopes are sorted.
+// objectBody is the envelope of one resource. The JSON fields of envelopes are sorted.
 type objectBody struct {
 	Data     any      `json:"data"`
 	Status   int      `json:"status_code"`
@@ -71,7 +70,7 @@ func okReply(data any, err error) (*reply, error) {
 	return dataReply(http.StatusOK, data, nil), nil
 }
 
-// write sends the answer. Content-Length is set so that HEAD has it too.
+// write sends the response. Content-Length is set so that HEAD has it too.
 func (rep *reply) write(w http.ResponseWriter, index uint64) {
 	if rep.sent {
 		return
@@ -84,5 +83,5 @@ func (rep *reply) write(w http.ResponseWriter, index uint64) {
 		header.Set("Content-Length", strconv.Itoa(len(rep.body)))
 	}
 	w.WriteHeader(rep.status)
-	_, _ = w.Write(rep.body) //nolint:gosec // it is no HTML; a client that is gone needs no answer; net/http drops the body of HEAD
+	_, _ = w.Write(rep.body) //nolint:gosec // not HTML; an error means the client is gone; net/http drops the body of HEAD
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// namespace puts an absent namespace right. It is the only place that does.
+// namespace applies the default namespace if given is empty, and fails if there is no default.
 func (c *call) namespace(given string) (string, error) {
 	given = cmp.Or(given, c.app.DefaultNamespace())
 	if given == "" {
@@ -50,7 +50,7 @@ func (c *call) read(key resource.Key) (record state.Record, err error) {
 	}
 	kind := resource.MustKind(key.Kind)
 	if kind.CheckKey(key) != nil {
-		return record, notFound(kind) // and not looked up: it is no name
+		return record, notFound(kind) // an invalid key needs no lookup
 	}
 	err = c.db.View(func(r *state.Reader) error {
 		c.index = r.Index()
@@ -63,8 +63,7 @@ func (c *call) read(key resource.Key) (record state.Record, err error) {
 	return record, err
 }
 
-// list reads the resources of the kind in one namespace, or for "" in all that whoever asks may see. Unless all
-// are wanted, the namespace must exist.
+// list returns the kind's resources in a namespace, which must exist, or for "" in all that the caller may see.
 func (c *call) list(namespace string) ([]json.RawMessage, error) {
 	if namespace != "" {
 		if err := c.rights.in(namespace); err != nil {
@@ -128,7 +127,7 @@ func (c *call) put(obj resource.Object) (change.Result, error) {
 	return result, err
 }
 
-// warn logs what is also answered: who makes a change may be a program.
+// warn logs the warnings of a response, because an automated client may ignore them.
 func (c *call) warn(warnings []string) {
 	for _, w := range warnings {
 		c.log.Warn("change accepted with a warning", zap.String("warning", w))
@@ -155,7 +154,7 @@ func (c *call) warnInHeader(warnings []string) {
 	}
 }
 
-// condition is what the headers of a write demand.
+// condition returns the condition for a write's precondition headers.
 func (c *call) condition(key resource.Key) (state.Condition, error) {
 	pre, err := parsePreconditions(c.r.Header)
 	if err != nil {
@@ -179,7 +178,7 @@ func (c *call) decode() (resource.Object, error) {
 	return resource.Decode(c.kind, body, resource.Strict)
 }
 
-// objectReply answers with one resource in the envelope.
+// objectReply returns a response with one resource in the envelope.
 func objectReply(status int, obj resource.Object, warnings []string) (*reply, error) {
 	data, err := resource.Marshal(obj)
 	if err != nil {

@@ -13,15 +13,15 @@ type Schedule struct {
 	// Namespace and Module name it.
 	Namespace string `json:"namespace"`
 	Module    string `json:"module"`
-	// Schedule is the field of the module.
+	// Schedule is the module's schedule expression.
 	Schedule string `json:"schedule"`
 	// Next is when it runs next.
 	Next time.Time `json:"next"`
-	// Last is when it was last due and a node took it, empty if that was never.
+	// Last is the due time of the latest run that a node claimed, if any.
 	Last *time.Time `json:"last,omitempty"`
-	// Node is the one that took it, by its id.
+	// Node is the ID of that node.
 	Node string `json:"node,omitempty"`
-	// Failed is whether that run has failed; the log of the node has why.
+	// Failed is true if that run failed. The cause is in the node's log.
 	Failed bool `json:"failed,omitempty"`
 }
 
@@ -54,9 +54,9 @@ func runScheduled(c *call) (*reply, error) {
 		return nil, err
 	}
 	c.audit("running a scheduled module")
-	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // what the module writes is its own
+	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller
 	err := c.app.RunScheduled(ctx, resource.Key{Kind: "module", Namespace: asked.Namespace, Name: asked.Module})
-	if err != nil && resource.CodeOf(err) == resource.Internal { // it is the script's, not ours
+	if err != nil && resource.CodeOf(err) == resource.Internal { // a script error, which the client may see
 		return nil, &statusError{http.StatusInternalServerError, err}
 	}
 	return okReply(struct{}{}, err)

@@ -45,8 +45,8 @@ type Site struct {
 	handler *Handler
 	closing context.Context     // done when the server stops accepting connections
 	sums    [][sha256.Size]byte // of the tokens
-	open    bool                // nothing is known to authenticate
-	foreign bool                // a bearer token can be for what authenticates before
+	open    bool                // no known authentication applies
+	foreign bool                // a bearer token may be meant for an earlier handler
 }
 
 // CaddyModule implements [caddy.Module].
@@ -54,8 +54,7 @@ func (*Site) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_admin", New: func() caddy.Module { return new(Site) }}
 }
 
-// Provision implements [caddy.Provisioner]. Errors name the variable that is empty, and not what
-// is in it.
+// Provision implements [caddy.Provisioner]. Errors name an empty placeholder, but never include a token.
 func (s *Site) Provision(ctx caddy.Context) error {
 	repl := caddy.NewReplacer()
 	for _, token := range s.Tokens {
@@ -96,20 +95,20 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	v, err := s.admit(r)
 	if err != nil {
 		rep, _ := errorReply(err)
-		rep.write(w, 0) // which tells nothing about the store
+		rep.write(w, 0) // index 0 reveals nothing about the store
 		return nil
 	}
 	s.handler.serveUntil(s.closing, true, w, visiting(r, v))
 	return nil
 }
 
-// closed tells whether requests need a token.
+// closed reports whether requests need a token.
 func (s *Site) closed() bool { return len(s.sums) > 0 || s.RequireToken }
 
-// admit refuses requests that must not reach the API. Whether a token is a stored one is for the API to see.
+// admit rejects requests that must not reach the API. Stored tokens are checked later, by the handler.
 func (s *Site) admit(r *http.Request) (visit, error) {
-	// Caddy's matchers look at the decoded path without its dots: what is ../x after decoding
-	// would not be authenticated as what it is for us.
+	// Caddy's matchers see the decoded, cleaned path. With dot segments, a request could be authenticated for a
+	// different path than the one served here.
 	for segment := range strings.SplitSeq(r.URL.Path, "/") {
 		if segment == "." || segment == ".." {
 			return visit{}, resource.Errorf(resource.BadRequest, "the path must not contain . or .. segments, even percent-encoded")
@@ -117,7 +116,7 @@ func (s *Site) admit(r *http.Request) (visit, error) {
 	}
 	token := bearer(r)
 	switch {
-	case s.open && token == "" && fromBrowser(r) && !unmistakable(r.Host):
+	case s.open && token == "" && fromBrowser(r) && !rebindingSafe(r.Host):
 		return visit{}, refuse(http.StatusForbidden, resource.Unauthorized, "browsers may only use localhost or an IP address here: dgate_admin has no token")
 	case isFree(r):
 		return visit{}, nil
@@ -132,21 +131,21 @@ func (s *Site) admit(r *http.Request) (visit, error) {
 	return visit{}, resource.Errorf(resource.Unauthorized, "a bearer token is needed: Authorization: Bearer <token>")
 }
 
-// fromBrowser tells whether a browser says that it sends a request. All do so for writes, and for
-// reads over TLS.
+// fromBrowser reports whether a request has headers that browsers set. All browsers send them on writes, and on reads
+// over TLS.
 func fromBrowser(r *http.Request) bool {
 	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != ""
 }
 
-// unmistakable tells whether a host is one that no page elsewhere can have as its own: its owner
-// could change where any other name leads after the page was loaded (DNS rebinding).
-func unmistakable(hostport string) bool {
+// rebindingSafe reports whether a host is localhost or an IP address. The owner of any other name could point it here
+// after a page has loaded (DNS rebinding).
+func rebindingSafe(hostport string) bool {
 	host := (&url.URL{Host: hostport}).Hostname()
 	_, err := netip.ParseAddr(host)
 	return err == nil || strings.EqualFold(host, "localhost")
 }
 
-// bearer is the token that a request has, "" if there is none.
+// bearer returns the request's bearer token, or "".
 func bearer(r *http.Request) string {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
@@ -155,7 +154,7 @@ func bearer(r *http.Request) string {
 	return text.Word(token)
 }
 
-// knows tells whether a token is one of the configuration, in a time that tells nothing about those.
+// knows reports, in constant time, whether token is one of the static tokens.
 func (s *Site) knows(token string) bool {
 	given, found := sha256.Sum256([]byte(token)), 0
 	for _, sum := range s.sums {
@@ -164,7 +163,7 @@ func (s *Site) knows(token string) bool {
 	return found == 1
 }
 
-// isFree tells whether a request needs no token.
+// isFree reports whether a request needs no token.
 func isFree(r *http.Request) bool {
 	e, err := (&call{r: r}).route()
 	return err == nil && e.need == free || forConsole(r)

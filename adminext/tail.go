@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// watch sends what is seen on all nodes, a line of JSON for each batch, until the client leaves.
+// watch streams events from all nodes, one JSON line per batch, until the client disconnects.
 func watch(c *call) (*reply, error) {
 	query := c.r.URL.Query()
 	filter := tail.Filter{Namespace: query.Get("namespace"), Route: query.Get("route")}
@@ -48,7 +48,7 @@ func watch(c *call) (*reply, error) {
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(c.shownIndex(), 10))
 	flush, lines := http.NewResponseController(c.w).Flush, json.NewEncoder(c.w)
-	// It ends with the client or its token, and needs no further answer then.
+	// The stream ends when the client disconnects or its token becomes invalid. Neither needs a further response.
 	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, earlier, func(b tail.Batch) error {
 		if err := c.stay(); err != nil {
 			return err
@@ -91,7 +91,7 @@ func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached
 	}, nil
 }
 
-// checkFilter refuses a namespace or a route that does not exist: nothing would ever be seen of it.
+// checkFilter rejects an unknown namespace or route, which would never match an event.
 func (c *call) checkFilter(f tail.Filter) error {
 	return c.db.View(func(r *state.Reader) error {
 		if err := checkNamespace(r, f.Namespace); err != nil || f.Route == "" {

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// trusted refuses requests for what has, or replaces, everything that is stored. A request that is
-// authenticated must be a POST: who may only send GET is meant to read what others have no secrets in.
+// trusted guards endpoints that expose or replace all stored data. A remote request must be a POST, because a client
+// limited to GET is not meant to read secrets.
 func (c *call) trusted(what string) error {
 	switch {
 	case c.rights.token == nil && !mayHaveSecrets(c.r):
@@ -23,18 +23,18 @@ func (c *call) trusted(what string) error {
 	return nil
 }
 
-// remote tells whether a request has come another way than to Caddy's admin endpoint on this
-// machine: to a site, or with a client certificate. What it may do can be limited there by its method.
+// remote reports whether a request arrived on a site or over TLS, rather than on Caddy's local admin endpoint. Access
+// there can be restricted by method.
 func remote(r *http.Request) bool {
 	_, site := visitOf(r)
 	return site || r.TLS != nil
 }
 
-// clusterToken answers with what another node needs to join, which is a secret.
+// clusterToken responds with the join token, which is a secret.
 func clusterToken(c *call) (*reply, error) {
 	token, err := c.app.Operations().Token(c.r.Context())
 	if err != nil {
-		return nil, clash(err)
+		return nil, withConflictStatus(err)
 	}
 	c.audit("showing the join token")
 	rep := dataReply(http.StatusOK, struct {
@@ -44,8 +44,8 @@ func clusterToken(c *call) (*reply, error) {
 	return rep, nil
 }
 
-// mayHaveSecrets tells whether a request was authenticated, or has come to Caddy's admin endpoint
-// from this machine: over loopback or a unix socket, and through no proxy that says so.
+// mayHaveSecrets reports whether a request was authenticated, or reached Caddy's admin endpoint from this machine:
+// over loopback or a Unix socket, and without proxy headers.
 func mayHaveSecrets(r *http.Request) bool {
 	if certified(r) {
 		return true
@@ -62,8 +62,8 @@ func mayHaveSecrets(r *http.Request) bool {
 	if local != nil && local.Network() == "unix" {
 		return true
 	}
-	if !unmistakable(r.Host) {
-		return false // a page elsewhere could have that host as its own
+	if !rebindingSafe(r.Host) {
+		return false // possible DNS rebinding
 	}
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)
 	return err == nil && remote.Addr().Unmap().IsLoopback()

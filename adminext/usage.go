@@ -44,7 +44,7 @@ func usage(c *call) (*reply, error) {
 	reset := c.r.Method == http.MethodDelete
 	quotas, err := c.app.Usage(consumer, reset)
 	if err != nil {
-		return nil, clash(err)
+		return nil, withConflictStatus(err)
 	}
 	if reset {
 		c.audit("reset the usage of a consumer", zap.String("namespace", key.Namespace), zap.String("consumer", key.Name))

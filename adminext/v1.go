@@ -22,7 +22,7 @@ func v1One(kind *resource.Kind) methods {
 	return m
 }
 
-// everywhere is the namespace that stands for all of them in a listing.
+// everywhere selects all namespaces in a listing.
 const everywhere = "*"
 
 func listV1(c *call) (*reply, error) {
@@ -33,7 +33,7 @@ func listV1(c *call) (*reply, error) {
 	return c.listReply(http.StatusOK, namespace, nil)
 }
 
-// scope is the namespace that a listing is about, "" for all.
+// scope returns the namespace of a listing, or "" for all.
 func (c *call) scope() (string, error) {
 	if c.kind.Scope == resource.Global {
 		return "", nil
@@ -53,7 +53,7 @@ func (c *call) listReply(status int, namespace string, warnings []string) (*repl
 	return listReply(status, data, warnings), nil
 }
 
-// putV1 stores the object in the body, and answers with all of its kind and namespace.
+// putV1 stores the object in the body, and responds with all resources of its kind and namespace.
 func putV1(c *call) (*reply, error) {
 	obj, warnings, err := c.readLenient()
 	if err != nil {
@@ -66,7 +66,7 @@ func putV1(c *call) (*reply, error) {
 	return c.listReply(http.StatusCreated, obj.Key().Namespace, append(warnings, result.Warnings...))
 }
 
-// complete puts an absent namespace of an object right.
+// complete fills in an object's default namespace.
 func (c *call) complete(obj resource.Object) error {
 	if c.kind.Scope == resource.Global {
 		return nil
@@ -128,8 +128,7 @@ func (c *call) keyV1() (resource.Key, error) {
 	return key, err
 }
 
-// asV1 gives the error of a write the status that the original DGate gave it, where that is absent
-// for what does not exist.
+// asV1 gives a write's not-found error the status absent, as the original DGate did.
 func asV1(err error, absent int) error {
 	if resource.CodeOf(err) == resource.NotFound {
 		return &statusError{absent, err}

@@ -1,5 +1,5 @@
-// Package admintest has an [adminext.App] for tests, on any store. It has no gateway: it compiles
-// and routes nothing.
+// Package admintest provides an [adminext.App] for tests, backed by any store. It has no gateway, so it compiles and
+// routes nothing.
 package admintest
 
 import (
@@ -29,23 +29,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// App is a gateway as far as the admin API can see. Its fields may be set before it is used.
+// App is a fake [adminext.App]. Set its fields before first use.
 type App struct {
-	// Store has the resources.
+	// Store holds the resources.
 	Store change.Store
 	// Code checks modules; nil checks nothing.
 	Code change.Code
-	// Namespace is the default one.
+	// Namespace is the default namespace.
 	Namespace string
-	// ReadyError, BarrierError and OpenError are what those methods answer.
+	// ReadyError, BarrierError and OpenError are returned by Ready, Barrier and State.
 	ReadyError, BarrierError, OpenError error
 	// Leaderless hides the leader.
 	Leaderless bool
 	// Waiting, if set, is closed when a request is about to wait for something.
 	Waiting chan struct{}
-	// Others is what is done with the cluster.
+	// Others records cluster operations.
 	Others *Cluster
-	// Logs has what was logged.
+	// Logs holds the log output.
 	Logs *observer.ObservedLogs
 
 	log  *zap.Logger
@@ -85,7 +85,7 @@ func on(store change.Store) *App {
 	}
 }
 
-// Handler is the admin API of the app.
+// Handler returns the app's admin API.
 func (a *App) Handler() *adminext.Handler {
 	return adminext.New(func() (adminext.App, error) { return a, nil }, a.log)
 }
@@ -138,7 +138,7 @@ func (a *App) Health(namespace, service string) (adminext.ServiceHealth, error) 
 	}, nil
 }
 
-// DomainStatus implements [adminext.App]: nobody has certificates.
+// DomainStatus implements [adminext.App]: no name has a certificate.
 func (a *App) DomainStatus(_ context.Context, domain resource.Key) (adminext.DomainStatus, error) {
 	return adminext.DomainStatus{
 		TLS: resource.TLSAuto, Warnings: []string{},
@@ -179,7 +179,7 @@ func (a *App) RunScheduled(_ context.Context, module resource.Key) error {
 	return nil
 }
 
-// TestModule implements [adminext.App]: every module answers with its name.
+// TestModule implements [adminext.App]: every module responds with its name.
 func (a *App) TestModule(_ context.Context, test adminext.ModuleTest) (*adminext.ModuleTestResult, error) {
 	return &adminext.ModuleTestResult{Status: http.StatusOK, Body: test.Module.Name}, nil
 }
@@ -197,14 +197,14 @@ func (a *App) Candidate() *candidate.Report {
 }
 
 // Tail implements [adminext.App]: nothing happens.
-func (a *App) Tail() *tail.Hub { return tail.New(nobody{}) }
+func (a *App) Tail() *tail.Hub { return tail.New(singleNode{}) }
 
-// nobody is a cluster of one node.
-type nobody struct{}
+// singleNode is a cluster without peers.
+type singleNode struct{}
 
-func (nobody) Self() string                               { return "" }
-func (nobody) Others() []string                           { return nil }
-func (nobody) Tell(context.Context, string, []byte) error { return nil }
+func (singleNode) Self() string                               { return "" }
+func (singleNode) Others() []string                           { return nil }
+func (singleNode) Tell(context.Context, string, []byte) error { return nil }
 
 // Snapshot implements [adminext.App].
 func (a *App) Snapshot(context.Context) error { return nil }
@@ -225,21 +225,23 @@ var _ adminext.App = (*App)(nil)
 
 // Stats implements [adminext.StatsReporter]: there has been no request.
 func (a *App) Stats() *traffic.Reporter {
-	return &traffic.Reporter{Recorder: traffic.NewRecorder(), Cluster: nobody{}, Node: nobody{}}
+	return &traffic.Reporter{Recorder: traffic.NewRecorder(), Cluster: singleNode{}, Node: singleNode{}}
 }
 
-func (nobody) NameOf(id string) string { return id }
+func (singleNode) NameOf(id string) string { return id }
 
-func (nobody) Ask(context.Context, string, []byte) ([]byte, error) { return nil, errors.ErrUnsupported }
+func (singleNode) Ask(context.Context, string, []byte) ([]byte, error) {
+	return nil, errors.ErrUnsupported
+}
 
-func (nobody) UnhealthyUpstreams(func(string) bool) iter.Seq[traffic.Upstream] {
+func (singleNode) UnhealthyUpstreams(func(string) bool) iter.Seq[traffic.Upstream] {
 	return slices.Values([]traffic.Upstream{})
 }
 
-func (nobody) ExpiringCertificates(func(string) bool) iter.Seq[traffic.Certificate] {
+func (singleNode) ExpiringCertificates(func(string) bool) iter.Seq[traffic.Certificate] {
 	return slices.Values([]traffic.Certificate{})
 }
 
-func (nobody) NearQuota(context.Context, func(string) bool) (traffic.Quotas, error) {
+func (singleNode) NearQuota(context.Context, func(string) bool) (traffic.Quotas, error) {
 	return traffic.Quotas{}, nil
 }

@@ -8,18 +8,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 )
 
-// Cluster is a cluster that only notes what is done with it. Its fields may be set before it is
-// used, and read when nothing is under way.
+// Cluster is a fake that records its calls. Set its fields before first use, and read them only while no call is running.
 type Cluster struct {
-	// List are the members.
+	// List is returned by Members.
 	List []adminext.Member
-	// Calls is what was asked for, such as "remove n2 force=false".
+	// Calls records each call, such as "remove n2 force=false".
 	Calls []string
-	// Err is what all methods but Members answer.
+	// Err is returned by all methods except Members.
 	Err error
-	// Data is the backup, and what was restored last.
+	// Data is written by Backup and set by Restore.
 	Data string
-	// TokenText is what nodes join with.
+	// TokenText is the join token.
 	TokenText string
 	// BreakOff makes a backup fail after Data.
 	BreakOff bool

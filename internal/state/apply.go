@@ -18,13 +18,13 @@ import (
 // Entry is one entry of the replicated log.
 type Entry struct {
 	Index, Term uint64
-	// Data is the command, as [Command.Encode] and [Split] made it.
+	// Data is the command, as produced by [Command.Encode] and [Split].
 	Data []byte
-	// NoOp entries only move the applied index; their Data is not looked at.
+	// NoOp entries only advance the applied index; their Data is ignored.
 	NoOp bool
 }
 
-// OpResult is what became of one operation.
+// OpResult is the result of one operation.
 type OpResult struct {
 	// Created is true if the resource did not exist before.
 	Created bool
@@ -36,24 +36,24 @@ type OpResult struct {
 	Record
 }
 
-// Outcome is the answer to one entry.
+// Outcome is the result of applying one log entry.
 type Outcome struct {
-	// Index is the entry that the command was applied at.
+	// Index is the log index at which the command was applied.
 	Index uint64
 	// Results has one item per operation; nil when Err is set.
 	Results []OpResult
-	// Err is the same on every node: a *[resource.Error], and then nothing of the command was
-	// applied. Not part of what is agreed on are *[HaltError], *[StorageError] and [ErrClosed].
+	// Err is a *[resource.Error] if the command was rejected: none of it was applied, and every node gets the same
+	// error. *[HaltError], *[StorageError] and [ErrClosed] are local to this node.
 	Err error
 }
 
-// Apply applies entries in order and answers with one outcome for each. It never panics. They are
-// one transaction, except that one which restores a backup is on its own. Entries that were applied
-// before are skipped with an empty outcome.
+// Apply applies entries in order and returns one outcome for each. It never panics. The entries share one
+// transaction, except that a backup restore runs on its own. Entries that were already applied are skipped with an
+// empty outcome.
 //
-// If an entry is not understood, that one and all after it are refused with a *[HaltError], now
-// and in every later call. If state.db cannot be written, the entries that were not applied have a
-// *[StorageError], and can be applied again.
+// An entry that this version does not understand fails with a *[HaltError], as do all later entries, in this and
+// every later call. If state.db cannot be written, the unapplied entries fail with a *[StorageError] and can be
+// retried.
 func (db *DB) Apply(entries []Entry) []Outcome {
 	db.applying.Lock()
 	defer db.applying.Unlock()
@@ -63,30 +63,29 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 	}
 	switch {
 	case db.isClosed():
-		return refuse(outcomes, ErrClosed)
+		return failAll(outcomes, ErrClosed)
 	case db.Halted() != nil:
-		return refuse(outcomes, db.Halted())
+		return failAll(outcomes, db.Halted())
 	}
 	if err := db.mark(); err != nil {
-		return refuse(outcomes, &StorageError{err})
+		return failAll(outcomes, &StorageError{err})
 	}
 	for done := 0; done < len(entries); {
 		n := db.batchLen(entries[done:])
 		if n == 0 { // it replaces the file
 			n = 1
 			if err := db.replace(entries[done], &outcomes[done]); err != nil {
-				return db.refuseRest(outcomes, done, err)
+				return db.failRest(outcomes, done, err)
 			}
 		} else if err := db.applyAll(entries[done:done+n], outcomes[done:done+n]); err != nil {
-			return db.refuseRest(outcomes, done+n, err)
+			return db.failRest(outcomes, done+n, err)
 		}
 		done += n
 	}
 	return outcomes
 }
 
-// batchLen is how many of the entries go into one transaction: those before one that replaces the
-// file which they are written to.
+// batchLen returns how many entries fit in one transaction: all before the first that replaces the database file.
 func (db *DB) batchLen(entries []Entry) int {
 	applied := db.current().index
 	i := slices.IndexFunc(entries, func(e Entry) bool { return !e.NoOp && e.Index > applied && replaces(e.Data) })
@@ -96,23 +95,22 @@ func (db *DB) batchLen(entries []Entry) int {
 	return i
 }
 
-// refuseRest gives an error to all outcomes from one on, and stops for good if that is what it means.
-func (db *DB) refuseRest(outcomes []Outcome, from int, err error) []Outcome {
+// failRest sets err on outcomes[from:], and halts the DB if err is a *HaltError.
+func (db *DB) failRest(outcomes []Outcome, from int, err error) []Outcome {
 	if halted, ok := errors.AsType[*HaltError](err); ok {
 		db.halt(halted)
 	}
-	refuse(outcomes[from:], err)
+	failAll(outcomes[from:], err)
 	return outcomes
 }
 
-// applyAll applies entries in one transaction. The error, of a *HaltError or a *StorageError, is
-// that of the last outcome.
+// applyAll applies entries in one transaction. It returns the last outcome's error if that is a *HaltError or a
+// *StorageError.
 func (db *DB) applyAll(entries []Entry, outcomes []Outcome) error {
 	if db.applyBatch(entries, outcomes) == nil {
 		return stopped(outcomes)
 	}
-	// Something in the batch made us panic, and nothing was applied. One by one, to stop right
-	// before the culprit.
+	// The batch panicked and nothing was applied. Retry one entry at a time, to halt right before the culprit.
 	for i := range entries {
 		outcomes[i] = Outcome{Index: entries[i].Index}
 		if err := db.applyBatch(entries[i:i+1], outcomes[i:i+1]); err != nil {
@@ -120,14 +118,14 @@ func (db *DB) applyAll(entries []Entry, outcomes []Outcome) error {
 			outcomes[i].Err = db.Halted()
 		}
 		if err := stopped(outcomes[:i+1]); err != nil {
-			refuse(outcomes[i:], err)
+			failAll(outcomes[i:], err)
 			return err
 		}
 	}
 	return nil
 }
 
-// stopped says why nothing comes after these outcomes, or nil.
+// stopped returns the last outcome's error if it prevents further entries from being applied.
 func stopped(outcomes []Outcome) error {
 	err := outcomes[len(outcomes)-1].Err
 	if storage := new(StorageError); errors.As(err, &storage) {
@@ -139,15 +137,15 @@ func stopped(outcomes []Outcome) error {
 	return nil
 }
 
-// refuse gives all outcomes one error.
-func refuse(outcomes []Outcome, err error) []Outcome {
+// failAll sets err on all outcomes.
+func failAll(outcomes []Outcome, err error) []Outcome {
 	for i := range outcomes {
 		outcomes[i].Results, outcomes[i].Err = nil, err
 	}
 	return outcomes
 }
 
-// batch is the transaction that a call of Apply is.
+// batch is the write transaction of an Apply call.
 type batch struct {
 	tx      *bolt.Tx
 	window  int // how many ids of commands are remembered
@@ -155,12 +153,12 @@ type batch struct {
 	meta    meta
 	rewind  *rewindLog
 	changes []Change
-	hashes  []hashAt // of the state after each of them
-	renamed bool     // the command that is applied gives the cluster its id, or another one
+	hashes  []hashAt // state hash after each change
+	renamed bool     // the current command sets or replaces the cluster ID
 }
 
-// applyBatch applies entries in one transaction. It returns what panicked, if something did;
-// then nothing was applied.
+// applyBatch applies entries in one transaction. It returns an error only after a panic, in which case nothing was
+// applied.
 func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -179,7 +177,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 				if !errors.As(err, &halted) {
 					return err
 				}
-				refuse(outcomes[i:], halted)
+				failAll(outcomes[i:], halted)
 				break
 			}
 			b.meta.index, b.meta.term = e.Index, e.Term
@@ -187,7 +185,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		return b.meta.write(tx)
 	})
 	if err != nil {
-		refuse(outcomes, &StorageError{err})
+		failAll(outcomes, &StorageError{err})
 		return nil
 	}
 	db.publish(b.meta, b.changes, b.hashes)
@@ -197,8 +195,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 	return nil
 }
 
-// entry applies one entry. A *HaltError means that it is not understood; other errors are those
-// of the database.
+// entry applies one entry. It returns a *HaltError if the entry is not understood; other errors come from the database.
 func (b *batch) entry(e Entry, outcome *Outcome) error {
 	if e.NoOp {
 		return nil
@@ -270,7 +267,7 @@ func (b *batch) command(index uint64, cmd *Command, outcome *Outcome) error {
 	return b.remember(cmd.ID, outcome)
 }
 
-// roll adds what a command changed to the hash of the state, and to the feed.
+// roll adds a command's changes to the rolling hash and to the feed.
 func (b *batch) roll(index uint64, id [16]byte, p *plan) {
 	h := sha256.New()
 	number := func(v uint64) { h.Write(binary.BigEndian.AppendUint64(nil, v)) }
@@ -319,8 +316,8 @@ func (db *DB) Simulate(ops []Op) Outcome {
 	return outcome
 }
 
-// Check answers what [DB.Apply] would answer to a command with these operations, if nothing
-// changes in between: nil, or one error with all mistakes. It changes nothing.
+// Check returns the error that [DB.Apply] would report for these operations in the current state: nil, or one error
+// that joins all failures. It changes nothing.
 func (db *DB) Check(ops []Op) error { return db.checkAt(ops, time.Now()) } //nolint:forbidigo // this applies nothing
 
 func (db *DB) checkAt(ops []Op, now time.Time) (refused error) {
@@ -328,7 +325,7 @@ func (db *DB) checkAt(ops []Op, now time.Time) (refused error) {
 	return cmp.Or(err, refused)
 }
 
-// plan calls see with what a command with these operations would do.
+// plan calls see with the plan for these operations.
 func (db *DB) plan(ops []Op, now time.Time, see func(*plan)) error {
 	cmd := Command{Ops: ops, Time: now}
 	changes, err := cmd.changesOf()

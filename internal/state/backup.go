@@ -10,10 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Backup writes what the users of the cluster own, with their encrypted keys, jobs and certificate
-// files, as of one moment; changes go on meanwhile. It also works on a halted node. The members of
-// the cluster, what they have locked, and the ids of commands are not in it. The format is that of a
-// snapshot with a magic of its own. The time is told by [SnapshotHeader].
+// Backup writes a point-in-time copy of user data, including encrypted keys, jobs and certificate files, without
+// blocking writes. It also works on a halted node. Cluster members, their locks and command IDs are omitted. The
+// format is that of a snapshot with a different magic. The time at is recorded in the [SnapshotHeader].
 func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 	s, err := db.beginSnapshot()
 	if err != nil {
@@ -34,8 +33,8 @@ func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 	return m.header(), nil
 }
 
-// VerifyBackup reads a whole backup and says whether it is complete and undamaged, and whether this
-// version of the program understands every resource in it. It counts them by kind.
+// VerifyBackup reads a whole backup and checks that it is complete and undamaged, and that this version understands
+// every resource in it. It returns the number of resources by kind.
 func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	counts, level := map[string]int{}, 1
 	m, err := readBackup(r, func(key resource.Key, value []byte) error {
@@ -80,8 +79,8 @@ func (db *DB) ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(
 	return m.sealID() == db.SealID(), nil
 }
 
-// readBackup calls add for every resource of a backup, and then history for everything in that. It fails when
-// anything is wrong with the backup as such; what a kind means is not its business.
+// readBackup calls add for each resource of a backup, then history for each history record. It checks the backup's
+// structure but does not interpret resources.
 func readBackup(r io.Reader, add func(key resource.Key, value []byte) error, history func(s section, key, value []byte) error) (meta, error) {
 	return readSnapshot(r, backupMagic, func(s section, recordKey, value []byte) error {
 		if s == sectionHistory || s == sectionContent {

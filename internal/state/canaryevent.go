@@ -3,7 +3,7 @@ package state
 // CanaryEvent is the start, a new share or the end of a canary. The history keeps a command that has one, even if
 // it changes no resource. It needs [LevelRollouts].
 type CanaryEvent struct {
-	// ID is that of the candidate. It is empty if there is no event.
+	// ID is the candidate's ID. It is empty if there is no event.
 	ID string
 	// Namespace is empty for a canary of all namespaces.
 	Namespace string

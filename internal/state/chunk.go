@@ -11,12 +11,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// A command that is too large for one log entry travels in pieces: each chunk is an entry of its
-// own, stored under the hash of its bytes, and a last small entry lists the hashes. Chunks are
-// counted: two proposers that send the same bytes at the same time each have their own claim on
-// them. A chunk goes away with the command that uses it, or by [batch.collectChunks].
+// A command that is too large for one log entry is split into chunks. Each chunk is its own entry, stored under its
+// hash, and a final small entry lists the hashes. Chunks are reference-counted, because two proposers may send the
+// same bytes concurrently. A chunk is released by the command that uses it, or dropped by [batch.collectChunks].
 
-// Sizes of entries and of what waits to be assembled, in bytes.
+// Limits on log entries and pending chunks. Sizes are in bytes.
 const (
 	// MaxEntry bounds a log entry; a larger command is split.
 	MaxEntry = 300 << 10
@@ -24,16 +23,16 @@ const (
 	chunkSize = 256 << 10
 	// chunkBudget bounds the chunks that wait for their command.
 	chunkBudget = 64 << 20
-	// chunkAge is after how many log entries a chunk without a command is dropped.
+	// chunkAge is the number of log entries after which an unused chunk is dropped.
 	chunkAge = 65_536
-	// maxChunks bounds the list of a command.
+	// maxChunks limits the number of chunks in a command.
 	maxChunks = MaxCommandSize/chunkSize + 1
-	// levelSplit is the level of the pieces; what they make has its own.
+	// levelSplit is the feature level of chunk entries. The assembled command has its own.
 	levelSplit = 1
 )
 
-// ErrChunksMissing is the cause of an outcome when parts of a large command were dropped before
-// the command arrived. Proposing it again, from its first part, is safe.
+// ErrChunksMissing is wrapped by an outcome's error when chunks of a large command were dropped before its final
+// entry. It is safe to propose the command again from its first chunk.
 var ErrChunksMissing = errors.New("parts of the command are missing")
 
 // large lists the chunks of a command.
@@ -89,7 +88,7 @@ func decodeLarge(msg []byte) (*large, error) {
 	return l, err
 }
 
-// A stored chunk is preceded by how often it is wanted and the index of its place in the order.
+// chunkHeader precedes a stored chunk. It holds the reference count and the chunk's key in bucketChunkOrder.
 type chunkHeader struct {
 	wanted uint32
 	index  uint64
@@ -110,7 +109,7 @@ func cutChunkHeader(value []byte) (chunkHeader, []byte, error) {
 	return chunkHeader{binary.BigEndian.Uint32(value), binary.BigEndian.Uint64(value[4:])}, value[chunkHeaderSize:], nil
 }
 
-// putChunk stores a chunk, or counts it once more.
+// putChunk stores a chunk or increments its reference count.
 func (b *batch) putChunk(index uint64, data []byte) error {
 	chunks, order := b.tx.Bucket(bucketChunks), b.tx.Bucket(bucketChunkOrder)
 	sum := sha256.Sum256(data)
@@ -137,8 +136,8 @@ func (b *batch) putChunk(index uint64, data []byte) error {
 	return b.collectChunks(index)
 }
 
-// collectChunks drops the oldest chunks while there are too many bytes of them, and those that
-// nobody used for a long time. It depends on the log alone, so all nodes drop the same ones.
+// collectChunks drops the oldest chunks while they exceed chunkBudget or chunkAge. It depends only on the log, so all
+// nodes drop the same ones.
 func (b *batch) collectChunks(index uint64) error {
 	order := b.tx.Bucket(bucketChunkOrder)
 	for {
@@ -172,8 +171,8 @@ func (b *batch) dropChunk(orderKey, sum []byte) error {
 	return b.tx.Bucket(bucketChunkOrder).Delete(orderKey)
 }
 
-// assemble joins the chunks of a command and gives up its claim on them. The first error is the
-// outcome of the command, the second one that of the database.
+// assemble joins a command's chunks and releases its references to them. outcome rejects the command; err is a
+// database error.
 func (b *batch) assemble(l *large) (command []byte, outcome, err error) {
 	chunks := b.tx.Bucket(bucketChunks)
 	if l.size > MaxCommandSize+1024 {

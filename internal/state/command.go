@@ -9,18 +9,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Mode says what a [Condition] demands of the resource that an operation changes.
+// Mode is what a [Condition] requires of the resource that an operation changes.
 type Mode uint8
 
 // The modes of conditions.
 const (
-	// Any demands nothing.
+	// Any always holds.
 	Any Mode = iota
-	// Absent demands that the resource does not exist: create only.
+	// Absent requires that the resource does not exist: create only.
 	Absent
-	// Present demands that the resource exists: replace only.
+	// Present requires that the resource exists: replace only.
 	Present
-	// AtVersion demands that the resource exists and has the version of the condition.
+	// AtVersion requires that the resource exists at the condition's version.
 	AtVersion
 )
 
@@ -45,27 +45,27 @@ type Op struct {
 	Delete bool
 	// Key names the resource.
 	Key resource.Key
-	// Data is what [resource.Encode] made of a validated object; nil for Delete.
+	// Data is a validated object as encoded by [resource.Encode]; nil for Delete.
 	Data []byte
 	// If must hold for the change to happen.
 	If Condition
-	// Against has the fingerprints of resources that Data was checked against. One that has another
-	// fingerprint when the operation is applied refuses it with the code conflict.
+	// Against holds the fingerprints of the resources that Data was validated against. If one differs when the
+	// operation is applied, it fails with the code conflict.
 	Against map[resource.Key]string
-	// Needs are resources that must exist for as long as this one does: they are not deleted
-	// before it, or together with it. Only those of the store's own kinds have such, see [Internal].
+	// Needs lists resources that must exist as long as this one does: they can be deleted only with or after it. It
+	// applies only to internal kinds; see [Internal].
 	Needs []resource.Key
-	// Expires is from when on the resource does not exist any more; the zero time is never.
+	// Expires is when the resource ceases to exist. The zero time means never.
 	Expires time.Time
-	// Increment adds to numbers of the document instead of replacing it. Data is what it begins with, if there
-	// is none.
+	// Increment adds to numbers in the document instead of replacing it. Data is the initial value if the document
+	// does not exist.
 	Increment resource.Increment
-	// Only makes the operation a condition: If must hold for its command to happen, and the
-	// resource stays as it is. See [Require].
+	// Only makes the operation a pure precondition: If must hold for the command to apply, and the resource is not
+	// changed. See [Require].
 	Only bool
 }
 
-// Put makes the operation that stores an object.
+// Put returns the operation that stores an object.
 func Put(obj resource.Object, cond Condition) (Op, error) {
 	data, err := resource.Encode(obj)
 	if err != nil {
@@ -78,20 +78,20 @@ func Put(obj resource.Object, cond Condition) (Op, error) {
 	return op, nil
 }
 
-// Delete makes the operation that removes a resource.
+// Delete returns the operation that removes a resource.
 func Delete(key resource.Key, cond Condition) Op { return Op{Delete: true, Key: key, If: cond} }
 
-// Require makes the operation that changes nothing: its whole command happens only if cond holds
-// for the resource. With the version of a lock it is the fence that keeps out who has lost it.
+// Require returns an operation that changes nothing, but fails its whole command unless cond holds for the resource.
+// With a lock's version, it fences off a holder that has lost the lock.
 func Require(key resource.Key, cond Condition) Op { return Op{Only: true, Key: key, If: cond} }
 
-// Command is a group of changes that happen together or not at all.
+// Command is a group of changes that are applied atomically.
 type Command struct {
-	// ID identifies the command: one that was applied already is answered with its first
-	// outcome. The zero ID is not remembered.
+	// ID deduplicates the command: if it was already applied, its first outcome is returned. The zero ID is not
+	// deduplicated.
 	ID [16]byte
-	// Since is the last entry that the proposer had applied when it tried the command for the first
-	// time. One whose ID is not remembered any more is refused, see [ErrForgotten].
+	// Since is the proposer's applied index at its first attempt. A command old enough that its ID may have been
+	// evicted is rejected; see [ErrForgotten].
 	Since uint64
 	// Time becomes createdAt and updatedAt. The proposer stamps it; applying reads no clock.
 	Time time.Time
@@ -100,18 +100,18 @@ type Command struct {
 	// ClusterID, if not empty, names the cluster. Only the first command of a log has it, unless
 	// it is one with ReplaceID.
 	ClusterID string
-	// ReplaceID gives a cluster that has an id another one: what became of a cluster is a new one
-	// then, whose members the old ones are not. [DB.SealID] stays as it was.
+	// ReplaceID lets ClusterID replace an existing ID. The result is a new cluster, to which the old members do not
+	// belong. [DB.SealID] is unchanged.
 	ReplaceID bool
-	// Ops are the changes, in order: later ones see what earlier ones did.
+	// Ops are the changes, in order. Each sees the effects of the earlier ones.
 	Ops []Op
-	// Restore, if set, replaces everything by a backup. It is alone: there are no Ops.
+	// Restore, if set, replaces all user data with a backup. Ops must then be empty.
 	Restore *Restore
-	// Anew has versions go on, from this command, above all that any cluster can have given until then:
-	// for a state that continues another one. Without it the version of a change is its entry in the
-	// log, and clients could take a new content for one that they know. It needs level 2.
+	// Anew makes versions jump, from this command on, above any that a cluster can have assigned so far. It is for a
+	// state that continues another one. Without it a version is the log index, and clients could mistake new content
+	// for a version that they have seen. It needs level 2.
 	Anew bool
-	// Origin says who makes the changes. The command is part of the history exactly if it is set, see
+	// Origin identifies the author of the changes. The history records the command only if it is set; see
 	// [Origin.Keeps]. It needs [LevelTrials].
 	Origin *Origin
 
@@ -134,7 +134,7 @@ const (
 	maxToken = 16 << 10
 )
 
-// changeType is what a change does; part of the format.
+// changeType is the type of a change. Its values are part of the wire format.
 type changeType uint64
 
 const (
@@ -145,12 +145,11 @@ const (
 	// replaceClusterID is setClusterID for a cluster that has an id.
 	replaceClusterID changeType = 5
 	restoreBackup    changeType = 6
-	// incrementResource is putResource for a document that counts. It needs [LevelCounts].
+	// incrementResource is putResource for a document increment. It needs [LevelCounts].
 	incrementResource changeType = 7
 	lastKnownChange              = incrementResource
 )
 
-// changeType is what becomes of an operation.
 func (op Op) changeType() changeType {
 	switch {
 	case op.Only:
@@ -163,13 +162,13 @@ func (op Op) changeType() changeType {
 	return putResource
 }
 
-// ofCluster tells changes of the cluster as a whole from those of resources.
+// ofCluster reports whether the change affects the whole cluster rather than one resource.
 func (t changeType) ofCluster() bool {
 	return t == setClusterID || t == replaceClusterID || t == restoreBackup
 }
 
-// change is an operation as it travels: with the references, claims and fingerprint of its object, so that
-// applying it does not depend on how this version of the program understands the object.
+// change is the wire form of an operation. It carries the object's references, claims and fingerprint, so that
+// applying it does not depend on how this version interprets the object.
 type change struct {
 	typ         changeType
 	key         resource.Key
@@ -183,7 +182,7 @@ type change struct {
 	clusterID   string
 }
 
-// changesOf derives what travels from what a caller asks for.
+// changesOf converts the command's operations to their wire form.
 func (c *Command) changesOf() ([]change, error) {
 	listed := 0
 	for _, op := range c.Ops {
@@ -254,7 +253,7 @@ func (op Op) derive() (change, error) {
 	}, nil
 }
 
-// needed are the references to what an operation needs.
+// needed converts [Op.Needs] to references.
 func needed(keys []resource.Key) (refs []resource.Reference) {
 	for _, key := range keys {
 		refs = append(refs, resource.Reference{Field: key.Kind, Target: key})
@@ -262,7 +261,7 @@ func needed(keys []resource.Key) (refs []resource.Reference) {
 	return refs
 }
 
-// op is the operation that a change was made of.
+// op converts a change back to an operation.
 func (c change) op() Op {
 	op := Op{Delete: c.typ == deleteResource, Only: c.typ == requireResource, Key: c.key, Data: c.data, If: c.cond, Increment: c.increment}
 	if c.expires != 0 {
@@ -282,8 +281,7 @@ func (c change) op() Op {
 	return op
 }
 
-// checkKey says what is wrong with a key as a key of the database. Names have their own rules,
-// which package resource knows; these only keep keys apart from each other.
+// checkKey validates a database key. It only ensures that keys are unambiguous; package resource has the rules for names.
 func checkKey(k resource.Key) error {
 	for _, part := range [...]string{k.Kind, k.Namespace, k.Name} {
 		if len(part) > maxPart || strings.IndexByte(part, 0) >= 0 {
@@ -296,7 +294,7 @@ func checkKey(k resource.Key) error {
 	return nil
 }
 
-// check says what is wrong with a change in itself.
+// check validates a change without looking at the state.
 func (c change) check() error {
 	if c.typ == restoreBackup {
 		return resource.Errorf(resource.BadRequest, "a backup must be restored by a command of its own")

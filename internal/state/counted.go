@@ -2,7 +2,7 @@ package state
 
 import "slices"
 
-// Counted is what became of the documents that a decoded command counts up, by its operations.
+// Counted returns the resulting data of each document that a decoded command incremented, by operation index.
 func (c *Command) Counted(o Outcome) (counted map[int][]byte) {
 	for i, op := range c.written() {
 		if op.counted && i < len(o.Results) {
@@ -15,7 +15,7 @@ func (c *Command) Counted(o Outcome) (counted map[int][]byte) {
 	return counted
 }
 
-// After is the command that puts what c has counted, for [DB.Outcome].
+// After returns a copy of c with its increments replaced by puts of the counted data, for [DB.Outcome].
 func (c *Command) After(counted map[int][]byte) *Command {
 	after := *c
 	after.Ops = slices.Clone(c.Ops)

@@ -21,20 +21,20 @@ const closeTimeout = 5 * time.Second
 
 // Options are the rarely needed settings of [Open].
 type Options struct {
-	// BootID identifies the boot of this machine. Default: what the kernel says. Where it
-	// cannot be told, every unclean end leads to a rebuild.
+	// BootID identifies the current boot of this machine. It defaults to the kernel's boot ID. If that is
+	// unavailable, every unclean shutdown causes a rebuild.
 	BootID string
 
 	window int    // for tests: how many ids of commands are remembered
 	bounds bounds // for tests: of the history
 }
 
-// DB is the state of one node. Its methods may be called from several goroutines.
+// DB is the state of one node. It is safe for concurrent use.
 type DB struct {
 	dir     string
 	window  int    // how many ids of commands are remembered; the same on all nodes
 	bounds  bounds // of the history; the same on all nodes
-	rebuilt string // why the state was begun anew
+	rebuilt string // why Open discarded the state
 
 	applying sync.Mutex // held by Apply, Restore and Close; guards handle against change
 	handle   *handle    // replaced under applying and mu
@@ -51,8 +51,8 @@ type DB struct {
 	rewind  rewindLog
 }
 
-// handle is an open database file and how many use it. A restored state gets a new handle, and
-// the last reader of the old one closes it.
+// handle is a reference-counted database file. A restore creates a new handle, and the last reader of the old one
+// closes it.
 type handle struct {
 	bolt    *bolt.DB
 	users   int
@@ -61,13 +61,12 @@ type handle struct {
 	err     error
 }
 
-// Open opens or creates the state in dir, which is created with mode 0700 if needed. A state.db
-// that is damaged, or was not closed before the machine went down, is deleted: [DB.Rebuilt] tells,
-// and the caller brings the state back from a snapshot and the log. A state.db of a newer version
-// of the program is an error and left alone. On a disk that is full a sound state.db is opened and
-// can be read; it is written when there is space again.
+// Open opens or creates the state in dir, which is created with mode 0700 if needed. If state.db is damaged, or was
+// open when the machine went down, it is deleted: [DB.Rebuilt] reports this, and the caller must rebuild the state
+// from a snapshot and the log. A state.db written by a newer version is an error and is left untouched. On a full
+// disk, a valid state.db is opened for reading, and writes resume once there is space.
 //
-// The caller makes sure that nobody else has the directory open.
+// The caller must ensure exclusive access to the directory.
 func Open(dir string, opts Options) (*DB, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("state directory: %w", err)
@@ -107,7 +106,7 @@ func Open(dir string, opts Options) (*DB, error) {
 func (db *DB) path() string    { return filepath.Join(db.dir, FileName) }
 func (db *DB) newPath() string { return db.path() + ".new" }
 
-// Rebuilt says why the state was begun anew by [Open], or "" if it was kept.
+// Rebuilt returns the reason that [Open] discarded the state, or "" if it was kept.
 func (db *DB) Rebuilt() string { return db.rebuilt }
 
 // Applied is the index of the last applied entry.
@@ -119,8 +118,8 @@ func (db *DB) AppliedTerm() uint64 { return db.current().term }
 // ClusterID is the id of the cluster, or "" before the first command.
 func (db *DB) ClusterID() string { return db.current().clusterID }
 
-// SealID is what encrypted values are bound to: the first id of the cluster that they were encrypted
-// in. It stays when the cluster gets another id, and comes back with a backup.
+// SealID returns the ID that encrypted values are bound to: the first ID of the cluster that encrypted them. It
+// survives a change of the cluster ID, and is restored with a backup.
 func (db *DB) SealID() string {
 	m := db.current()
 	return m.sealID()
@@ -142,11 +141,11 @@ type Changelog struct {
 	Hash string
 	// Latest is the id of the last command that changed something, in hexadecimal, or "".
 	Latest string
-	// LatestIndex is the entry of that command.
+	// LatestIndex is the log index of that command.
 	LatestIndex uint64
 }
 
-// Changelog gives all of this of one moment.
+// Changelog returns a consistent summary of the changes so far.
 func (db *DB) Changelog() Changelog {
 	m := db.current()
 	c := Changelog{Index: m.index, Count: m.changes, Hash: hex.EncodeToString(m.hash[:]), LatestIndex: m.latestIndex}
@@ -156,7 +155,7 @@ func (db *DB) Changelog() Changelog {
 	return c
 }
 
-// Halted says why this node stopped applying, or nil.
+// Halted returns the error that stopped this node from applying entries, or nil.
 func (db *DB) Halted() error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -186,7 +185,7 @@ func (db *DB) isClosed() bool {
 	return db.closed
 }
 
-// publish makes a committed batch known.
+// publish makes a committed batch visible to subscribers and waiters.
 func (db *DB) publish(m meta, changes []Change, hashes []hashAt) {
 	db.hashes.add(hashes)
 	db.mu.Lock()
@@ -196,7 +195,7 @@ func (db *DB) publish(m meta, changes []Change, hashes []hashAt) {
 	db.waiters.reached(m.index)
 }
 
-// acquire takes a share in the current file; release gives it back.
+// acquire takes a reference to the current file. The caller must release it.
 func (db *DB) acquire() (*handle, error) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -217,7 +216,7 @@ func (db *DB) release(h *handle) {
 	}
 }
 
-// retire closes the file of a handle once nobody uses it.
+// retire closes a handle's file once its last reference is released.
 func (db *DB) retire(h *handle) {
 	db.mu.Lock()
 	h.retired = true
@@ -254,15 +253,15 @@ func (db *DB) Size() int64 {
 	}
 	defer db.release(h)
 	var size int64
-	_ = h.bolt.View(func(tx *bolt.Tx) error { // it returns what the function does: nil
+	_ = h.bolt.View(func(tx *bolt.Tx) error { // the callback always returns nil
 		size = tx.Size()
 		return nil
 	})
 	return size
 }
 
-// Close ends the use of the state: running calls of Apply are waited for, views up to 5 s,
-// subscribers and waiters get [ErrClosed]. Closing twice is no error.
+// Close closes the state. It waits for running Apply calls, and up to 5 s for open views. Subscribers and waiters get
+// [ErrClosed]. Closing twice is not an error.
 func (db *DB) Close() error {
 	db.applying.Lock()
 	defer db.applying.Unlock()

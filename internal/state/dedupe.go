@@ -14,13 +14,12 @@ import (
 // time, so that all nodes forget the same ones.
 const dedupeWindow = 65_536
 
-// ErrForgotten is in the error of a command that was tried so long ago that nobody can tell any more
-// whether it was applied then. It is not applied now.
+// ErrForgotten is wrapped by the error of a command that was first proposed too long ago to know whether it was
+// applied. The command is not applied now.
 var ErrForgotten = errors.New("the outcome of the command is no longer known")
 
-// forgotten refuses a command that may have been applied before: its id is not remembered, and ids are
-// forgotten of entries behind those that its proposer had when it tried for the first time. That is the
-// same on every node.
+// forgotten rejects a command whose ID is unknown but may have been evicted, because IDs of entries after cmd.Since
+// have been. The result is the same on every node.
 func (m *meta) forgotten(cmd *Command) error {
 	if cmd.ID == [16]byte{} || cmd.Since >= m.forgot {
 		return nil
@@ -31,26 +30,25 @@ func (m *meta) forgotten(cmd *Command) error {
 	}
 }
 
-// What an id is stored with: the index, and per operation the flags and the version. Failed
-// commands are not remembered: they left nothing, so running one again is a first run.
+// A command ID is stored with its log index and, per operation, these flags and the version. Failed commands are not
+// recorded: they changed nothing, so a retry is a first attempt.
 const (
 	flagCreated = 1
 	flagChanged = 2
 )
 
-// leftover is what an operation was to leave.
-type leftover struct {
+// intendedWrite is the record that an operation was meant to write.
+type intendedWrite struct {
 	Record
-	counted bool // it was made by adding to what was there, so that Data is not what it left
+	counted bool // an increment, so Data is not the resulting value
 }
 
-// Outcome answers a command that this node has applied, as [DB.Apply] would answer it a second
-// time: false if it is not among the last ones that changed something. A command that was refused is
-// not remembered.
+// Outcome returns the outcome of a command that this node has applied, as [DB.Apply] would for a duplicate. known is
+// false if the command was rejected or is outside the deduplication window.
 func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
-	written := make([]leftover, len(cmd.Ops))
+	written := make([]intendedWrite, len(cmd.Ops))
 	for i, op := range cmd.Ops {
-		written[i] = leftover{Record{Key: op.Key, Data: op.Data, CreatedAt: cmd.Time, UpdatedAt: cmd.Time}, op.Increment != nil}
+		written[i] = intendedWrite{Record{Key: op.Key, Data: op.Data, CreatedAt: cmd.Time, UpdatedAt: cmd.Time}, op.Increment != nil}
 	}
 	err = db.View(func(r *Reader) error {
 		o, err := remembered(r.tx, cmd.ID, written)
@@ -62,20 +60,20 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 	return outcome, known, err
 }
 
-// written are what the operations of a decoded command were to leave.
-func (c *Command) written() (all []leftover) {
+// written returns the intended writes of a decoded command.
+func (c *Command) written() (all []intendedWrite) {
 	for _, ch := range c.changes {
 		if !ch.typ.ofCluster() {
-			all = append(all, leftover{Record{Key: ch.key, Data: ch.data, CreatedAt: c.Time, UpdatedAt: c.Time, Fingerprint: ch.fingerprint}, ch.increment != nil})
+			all = append(all, intendedWrite{Record{Key: ch.key, Data: ch.data, CreatedAt: c.Time, UpdatedAt: c.Time, Fingerprint: ch.fingerprint}, ch.increment != nil})
 		}
 	}
 	return all
 }
 
-// remembered answers a command that was applied before; nil if it was not. The records are what it
-// has written, whatever others have made of the resources since: whoever takes the version in an
-// answer for that of what he wrote would otherwise overwrite what he has never seen.
-func remembered(tx *bolt.Tx, id [16]byte, written []leftover) (*Outcome, error) {
+// remembered returns the outcome of an already applied command, or nil. Its records are what the command wrote, even
+// if the resources have changed since. Otherwise a caller would take a later version for its own, and could overwrite
+// a change that it has never seen.
+func remembered(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outcome, error) {
 	if id == [16]byte{} {
 		return nil, nil
 	}
@@ -121,12 +119,12 @@ func remembered(tx *bolt.Tx, id [16]byte, written []leftover) (*Outcome, error) 
 	return outcome, nil
 }
 
-// otherCommand is the outcome of a command whose id another one has had.
+// otherCommand returns the outcome of a command that reuses another command's ID.
 func otherCommand(index uint64) *Outcome {
 	return &Outcome{Index: index, Err: resource.Errorf(resource.Conflict, "another command had the same id, at index %d", index)}
 }
 
-// remember stores the outcome of a command under its id and forgets the oldest one.
+// remember stores a command's outcome under its ID, and evicts IDs beyond the window.
 func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 	if id == [16]byte{} {
 		return nil
@@ -167,7 +165,7 @@ func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 	return nil
 }
 
-// rememberedIndex reads the entry of a remembered command, or says that the value is malformed.
+// rememberedIndex decodes the log index of a stored outcome. It returns false if the value is malformed.
 func rememberedIndex(value []byte) (uint64, bool) {
 	index, n := binary.Uvarint(value)
 	return index, n > 0

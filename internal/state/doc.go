@@ -1,32 +1,29 @@
-// Package state keeps what DGate stores: it applies commands to a bbolt file, checks references
-// and claims, tells subscribers what changed, and writes and reads snapshots.
+// Package state is DGate's replicated state machine. It applies commands to a bbolt file, checks references and
+// claims, notifies subscribers of changes, and writes and reads snapshots.
 //
-// Everything that decides what is stored is a pure function of a command and of what is stored
-// already. The package reads no clock, no random numbers and no configuration while it applies,
-// so that all nodes which apply the same log hold the same bytes; a rolling hash proves it.
+// Applying is a pure function of the command and the stored state. It reads no clock, random numbers or
+// configuration, so all nodes that apply the same log hold the same bytes, which a rolling hash verifies.
 //
-// What it does not do: it knows neither raft nor Caddy, agrees with nobody on the order of
-// commands, validates no resource by itself (package resource does), compiles no module, and
-// writes no logs. Package raftstorage feeds it.
+// The package depends on neither Raft nor Caddy. It does not order commands, validate individual resources (package
+// resource does), compile modules or log. Package raftstorage drives it.
 //
 // # Files
 //
-// A directory belongs to one open [DB]. It holds state.db, which is written without fsync: the
-// raft log is what makes writes durable, and state.db can always be rebuilt from it. The file
-// named dirty holds the boot id of the kernel while the state is open; after a crash of the
-// process the page cache is intact and state.db is kept, after a crash of the machine (another
-// boot id) it is deleted and rebuilt.
+// A directory belongs to one open [DB]. It holds state.db, which is written without fsync: the Raft log makes writes
+// durable, and state.db can always be rebuilt from it. While the state is open, the file named dirty holds the
+// kernel's boot ID. After a process crash the page cache is intact and state.db is kept. After a machine crash (a
+// different boot ID) it is deleted and rebuilt.
 //
 // # Commands
 //
-// A log entry is one format byte and a protobuf message (see envelope.go for the fields). The
-// proposer computes references, claims and fingerprints and ships them, so that two versions of the program
-// never derive different indexes from the same entry. What a node does not understand, it does
-// not apply: it stops with a clear error ([DB.Halted]) and serves on what it has.
+// A log entry is one format byte and a protobuf message (see envelope.go for the fields). The proposer computes
+// references, claims and fingerprints and includes them, so that two versions of the program never derive different
+// indexes from the same entry. A node does not apply an entry that it does not understand: it halts with an error
+// ([DB.Halted]) and keeps serving its current state.
 //
 // # Snapshots and backups
 //
-// A snapshot is the whole state; a node restores it in place of its own. A backup has what users
-// own; it is restored by a command ([Restore]), on all nodes or on none, and what is about the
-// servers of the cluster stays. Both are verified to their last byte before anything changes.
+// A snapshot is the whole state, and replaces a node's own when restored. A backup holds user data. It is restored by
+// a command ([Restore]), on all nodes or none, and cluster membership data is kept. Both are fully verified before
+// anything changes.
 package state

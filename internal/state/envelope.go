@@ -68,8 +68,8 @@ type envelope struct {
 	large   *large
 }
 
-// Encode writes the command as one log entry, which may be too large for a log: see [Split].
-// Errors have a code: bad_request for what cannot be read, too_large above [MaxCommandSize].
+// Encode writes the command as one log entry, which may be too large for a log: see [Split]. Errors have the code
+// bad_request for invalid operations, or too_large above [MaxCommandSize].
 func (c *Command) Encode() ([]byte, error) {
 	changes, err := c.changesOf()
 	if err != nil {
@@ -122,8 +122,7 @@ func Decode(entry []byte) (*Command, error) {
 	return &env.command, nil
 }
 
-// Verify says whether an entry is undamaged, whatever it means. Of formats that this version does
-// not know it cannot tell, and says nothing.
+// Verify checks an entry's checksum without decoding it. It returns nil for formats that this version does not know.
 func Verify(entry []byte) error {
 	if len(entry) > 0 && entry[0] != formatPlain {
 		return nil
@@ -132,7 +131,7 @@ func Verify(entry []byte) error {
 	return err
 }
 
-// decodeEnvelope reads a log entry. Everything that it does not know is an error.
+// decodeEnvelope decodes a log entry. Unknown formats, operations and non-ignorable fields are errors.
 func decodeEnvelope(entry []byte) (*envelope, error) {
 	if len(entry) == 0 {
 		return nil, errors.New("the entry is empty")
@@ -147,7 +146,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 	env := &envelope{}
 	cmd := &env.command
 	listed := 0 // how many changes are of the kind Listed
-	// The level first: fields may mean something else in a newer one.
+	// Check the level first: fields may mean something else at a newer one.
 	if err := checkLevel(body[1:]); err != nil {
 		return nil, err
 	}
@@ -215,7 +214,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 	return env, err
 }
 
-// checkLevel finds the level that a command needs.
+// checkLevel rejects a command that needs a level above [FeatureLevel].
 func checkLevel(body []byte) error {
 	return eachField(body, func(f field) error {
 		if f.number == envMinVersion && f.num > FeatureLevel {

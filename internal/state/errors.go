@@ -10,14 +10,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ErrClosed is returned by everything that is called on a closed [DB].
+// ErrClosed is returned by operations on a closed [DB].
 var ErrClosed = errors.New("the state is closed")
 
-// ErrOutdated is in the error of a command with a resource that was checked against another one
-// (see fingerprints) which has changed since. The check can be made again.
+// ErrOutdated is wrapped by the error of a command with a resource that was validated against another one that has
+// since changed (see fingerprints.go). The caller can validate again and retry.
 var ErrOutdated = errors.New("a dependency of the resource changed after validation")
 
-// HaltError says why this node stopped applying. What it has stays readable.
+// HaltError is the reason that this node stopped applying entries. Its state remains readable.
 type HaltError struct {
 	// Index is the entry that was not applied.
 	Index uint64
@@ -29,24 +29,23 @@ func (e *HaltError) Error() string {
 	return fmt.Sprintf("this node stopped applying changes at index %d: %s", e.Index, e.Reason)
 }
 
-// StorageError says that state.db could not be written. Nothing of the batch was applied; it can
-// be applied again.
+// StorageError is a failure to write state.db. None of the batch was applied, and it can be retried.
 type StorageError struct{ Err error }
 
 func (e *StorageError) Error() string { return "write state.db: " + e.Err.Error() }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *StorageError) Unwrap() error { return e.Err }
 
-// NoSpace tells that a disk is full. What is on it is sound, and there can be space again.
+// NoSpace reports whether err means that the disk is full. Existing data is intact, and the condition may be temporary.
 func NoSpace(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// OpError is the mistake of one operation of a command. [errors.As] finds the first one in the
-// error of an outcome; the joined error that it is part of has all.
+// OpError is the failure of one operation of a command. [errors.As] finds the first in an outcome's error; the joined
+// error that contains it has the others.
 type OpError struct {
 	// Op is the position of the operation in the command.
 	Op int
-	// Key is what the operation was about.
+	// Key is the operation's resource.
 	Key resource.Key
 	// Err is a *resource.Error or a *resource.FieldError.
 	Err error
@@ -54,27 +53,27 @@ type OpError struct {
 
 func (e *OpError) Error() string { return e.Err.Error() }
 
-// Unwrap gives the mistake without its place.
+// Unwrap returns the underlying error.
 func (e *OpError) Unwrap() error { return e.Err }
 
 func damaged(key resource.Key, err error) error {
 	return fmt.Errorf("stored %s: %w", key, err)
 }
 
-// maxReported bounds how many mistakes one error tells.
+// maxReported limits how many failures one error reports.
 const maxReported = 100
 
-// err joins the mistakes of a plan into one error: the code of the first, all texts, all fields.
+// err joins a plan's failures into one error, with the code of the first and the messages and fields of all.
 func (p *plan) err(firstOp, ops int) error {
-	if len(p.mistakes) == 0 {
+	if len(p.failures) == 0 {
 		return nil
 	}
-	joined := &resource.Error{Code: resource.CodeOf(p.mistakes[0].err)}
+	joined := &resource.Error{Code: resource.CodeOf(p.failures[0].err)}
 	var texts []string
 	var causes []error
-	for i, m := range p.mistakes {
+	for i, m := range p.failures {
 		if i == maxReported {
-			texts = append(texts, fmt.Sprintf("and %d more", len(p.mistakes)-i))
+			texts = append(texts, fmt.Sprintf("and %d more", len(p.failures)-i))
 			break
 		}
 		text := m.err.Error()

@@ -10,13 +10,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// A resource with an end does not exist from then on: readers pass over it by their clock, commands by the time
-// that their proposer gave them. Each command removes some of those whose time is over, the same on every node.
+// A resource ceases to exist at its expiry time. Readers skip it based on their clock, and commands based on the
+// proposer's timestamp. Each command also deletes some expired resources, the same ones on every node.
 
-// maxExpired is how many resources one command removes beside what it is about.
+// maxExpired limits how many expired resources one command deletes in addition to its own changes.
 const maxExpired = 500
 
-// expiryOf is how the end of a resource is stored.
+// expiryOf converts an expiry time to its stored form.
 func expiryOf(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
@@ -24,10 +24,9 @@ func expiryOf(t time.Time) int64 {
 	return max(t.UnixMilli(), 1)
 }
 
-// expired tells whether a resource does not exist any more.
 func (s *stored) expired(now time.Time) bool { return s.expires != 0 && s.expires <= now.UnixMilli() }
 
-// expiryKey is the key of a resource in the order of their ends.
+// expiryKey returns a resource's key in bucketExpiries, which sorts by expiry time.
 func expiryKey(key resource.Key, s *stored) []byte {
 	return append(binary.BigEndian.AppendUint64(nil, uint64(s.expires)), join(key.Kind, key.Namespace, key.Name)...)
 }
@@ -50,7 +49,7 @@ func unlinkExpiry(tx *bolt.Tx, key resource.Key, s *stored) error {
 	return tx.Bucket(bucketExpiries).Delete(expiryKey(key, s))
 }
 
-// expiredBy lists up to so many resources whose time is over, the first one first.
+// expiredBy lists up to limit expired resources, earliest first.
 func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err error) {
 	expiries := tx.Bucket(bucketExpiries)
 	if expiries == nil || now.UnixMilli() < 0 {
@@ -67,7 +66,7 @@ func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err 
 	return keys, nil
 }
 
-// expire removes resources whose time is over and that the command is not about.
+// expire adds the deletion of expired resources to the plan.
 func (p *plan) expire() error {
 	keys, err := expiredBy(p.tx, p.now, maxExpired)
 	for _, key := range keys {
@@ -78,7 +77,7 @@ func (p *plan) expire() error {
 	return err
 }
 
-// Expired tells whether there are resources to remove because their time is over. Any command does that.
+// Expired reports whether there are expired resources to delete. Applying any command deletes some.
 func (db *DB) Expired(now time.Time) (found bool, err error) {
 	err = db.View(func(r *Reader) error {
 		keys, err := expiredBy(r.tx, now, 1)

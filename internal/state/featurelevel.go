@@ -7,12 +7,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// FeatureLevel is the newest level of commands that this version of the program understands. A
-// command says which level it needs; one above ours stops this node from applying.
+// FeatureLevel is the highest command level that this version understands. Each command declares the level that it
+// needs, and a higher one halts this node.
 const FeatureLevel = 14
 
-// level is the [FeatureLevel] that a change needs. A new type of change has the next one, so that it is
-// not proposed before all members understand it.
+// level returns the [FeatureLevel] that a change type needs. A new type gets the next level, so that it is not
+// proposed until all members understand it.
 func (t changeType) level() int {
 	switch t {
 	case putResource, deleteResource, setClusterID, requireResource, replaceClusterID, restoreBackup:
@@ -26,31 +26,30 @@ func (t changeType) level() int {
 const (
 	// LevelAnew is the level of [Command.Anew].
 	LevelAnew = 2
-	// LevelUse is that of resources with policies, which older programs would pass over: what a policy
-	// protects would be open on their nodes.
+	// LevelUse adds resources with policies. Older versions would ignore the policies and leave routes unprotected.
 	LevelUse = 3
-	// LevelKeys is that of consumers and their keys, which older programs do not know.
+	// LevelKeys adds consumers and their keys.
 	LevelKeys = 4
-	// LevelCounts is that of documents that expire or count: others would not see the same in them.
+	// LevelCounts adds document expiry and increments, on which older versions would diverge.
 	LevelCounts = 5
-	// LevelSchedules is that of modules with a schedule, which older programs would lose when they change one.
+	// LevelSchedules adds module schedules, which older versions would drop when they update a module.
 	LevelSchedules = 6
-	// LevelTrials is that of tokens, candidates, and who made a change.
+	// LevelTrials adds tokens, candidates, and the authors of changes.
 	LevelTrials = 7
-	// LevelAccess is that of strictPaths, the policy auth, and the policy options that came with them.
+	// LevelAccess adds strictPaths, the policy auth, and the policy options that came with them.
 	LevelAccess = 8
-	// LevelQuotas is that of named rate limits and calendar periods, and of counters that do not depend on a position.
+	// LevelQuotas adds named rate limits and calendar periods, and counters that do not depend on a position.
 	LevelQuotas = 9
-	// LevelServices is that of retryOn, totalTimeout, discovery, credential, clientCertificate, and mirroring to a service.
+	// LevelServices adds retryOn, totalTimeout, discovery, credential, clientCertificate, and mirroring to a service.
 	LevelServices = 10
-	// LevelRollouts is that of candidates with steps or a namespace, and of the record of applied resource files.
+	// LevelRollouts adds candidates with steps or a namespace, and the record of applied resource files.
 	LevelRollouts = 11
-	// LevelRoutes is that of hosts, when and rewrite in routes, errors in namespaces, and the options of validate that
-	// came with them.
+	// LevelRoutes adds hosts, when and rewrite in routes, errors in namespaces, and the options of validate that came
+	// with them.
 	LevelRoutes = 12
-	// LevelTokens is that of the policy llm, count in rate limits, and resource in jwt.
+	// LevelTokens adds the policy llm, count in rate limits, and resource in jwt.
 	LevelTokens = 13
-	// LevelDeny is that of denyByDefault, public, literalPaths, guard in steps, and repeat counts in conditions.
+	// LevelDeny adds denyByDefault, public, literalPaths, guard in steps, and repeat counts in conditions.
 	LevelDeny = 14
 )
 
@@ -87,7 +86,7 @@ func levelOfCandidate(data []byte) int {
 	return max(LevelTrials, levelOf(cmd.changes))
 }
 
-// levelOfExpiry is the level that a resource needs because of its end.
+// levelOfExpiry returns the level that a resource's expiry needs.
 func levelOfExpiry(expires int64) int {
 	if expires != 0 {
 		return LevelCounts
@@ -95,7 +94,7 @@ func levelOfExpiry(expires int64) int {
 	return 1
 }
 
-// levelOf is the level that all of some changes need.
+// levelOf returns the highest level that any of the changes needs.
 func levelOf(changes []change) int {
 	level := 1
 	for _, c := range changes {
@@ -104,7 +103,7 @@ func levelOf(changes []change) int {
 	return level
 }
 
-// levelWith is the level of the command with some changes.
+// levelWith returns the level that the command needs with the given changes.
 func (c *Command) levelWith(changes []change) int {
 	level := levelOf(changes)
 	if c.Anew {

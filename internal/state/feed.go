@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Change says that the entry Index changed the resources Keys.
+// Change lists the resources that one log entry changed.
 type Change struct {
 	Index   uint64
 	Keys    []resource.Key
@@ -17,8 +17,8 @@ type Change struct {
 // feedSize is how many changes are kept for slow subscribers.
 const feedSize = 4096
 
-// feed is a ring of the last changes. Subscribers read it at their own pace; one that falls
-// behind by more than the ring is told to read everything again.
+// feed is a ring buffer of recent changes. Subscribers read at their own pace; one that falls behind by more than the
+// buffer must resync.
 type feed struct {
 	mu         sync.Mutex
 	ring       [feedSize]Change
@@ -42,13 +42,13 @@ func (f *feed) publish(changes []Change) {
 	f.signal()
 }
 
-// reset forgets all changes: the state at index is a new one.
+// reset drops all changes after the state was replaced at index.
 func (f *feed) reset(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.ring = [feedSize]Change{}
 	f.floor = index
-	f.next += feedSize // nobody is up to date
+	f.next += feedSize // every subscriber must resync
 	f.generation++
 	f.signal()
 }
@@ -70,8 +70,7 @@ func (f *feed) signal() {
 	}
 }
 
-// Subscription reads changes in order. It holds no resources and needs no closing. It is for one
-// goroutine.
+// Subscription reads changes in order. It holds no resources and needs no closing. It is not safe for concurrent use.
 type Subscription struct {
 	feed       *feed
 	position   uint64 // the next change to read, as counted by feed.next
@@ -98,14 +97,14 @@ func (db *DB) Subscribe(from uint64) *Subscription {
 		}
 		s.position--
 	}
-	// Older changes are gone; they are missed unless from is at or after them.
+	// Older changes have been overwritten, and the subscriber may have missed some.
 	s.resync = s.position > 0 && f.next > feedSize
 	return s
 }
 
-// Next waits for changes and returns all there are, oldest first. With resync true, changes were
-// missed and there are none in the answer: read everything again, in a view opened after Next
-// returned. Errors are that of ctx and [ErrClosed].
+// Next waits for changes and returns all pending ones, oldest first. If resync is true, changes were missed and none
+// are returned: the caller must reread everything, in a view opened after Next returns. The error is ctx's or
+// [ErrClosed].
 func (s *Subscription) Next(ctx context.Context) (changes []Change, resync bool, err error) {
 	for {
 		changes, resync, wake, err := s.take(true)
@@ -120,14 +119,14 @@ func (s *Subscription) Next(ctx context.Context) (changes []Change, resync bool,
 	}
 }
 
-// Poll is [Subscription.Next] for those who do not wait: there may be no changes.
+// Poll is a non-blocking [Subscription.Next]. It may return no changes.
 func (s *Subscription) Poll() (changes []Change, resync bool, err error) {
 	changes, resync, _, err = s.take(false)
 	return changes, resync, err
 }
 
-// take returns what there is. If that is nothing and the caller waits, it returns what is closed when
-// there is more.
+// take returns the pending changes. If there are none and waits is set, it returns a channel that is closed when more
+// arrive.
 func (s *Subscription) take(waits bool) (changes []Change, resync bool, wake <-chan struct{}, err error) {
 	f := s.feed
 	f.mu.Lock()

@@ -16,17 +16,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
 )
 
-// dirtyFile exists while the state is open, and after it was not closed.
+// dirtyFile exists while the state is open, and remains after an unclean shutdown.
 const dirtyFile = "dirty"
 
-// FileNames are those of everything that a state keeps in its directory.
+// FileNames returns the names of all files that a state keeps in its directory.
 func FileNames() []string { return []string{FileName, FileName + ".new", dirtyFile} }
 
-// unknownBoot is written where the boot id cannot be told; it never equals a later one.
+// unknownBoot is written if the boot ID is unavailable. It never counts as a match.
 const unknownBoot = "unknown"
 
-// boltOptions are those of state.db. It is not synced: the raft log is, and the boot id guards
-// the difference. The large map keeps a growing file from waiting for its readers.
+// boltOptions returns the options for state.db. The file is not synced: the Raft log is, and the boot ID detects when
+// unsynced writes may have been lost. The large mmap keeps file growth from blocking on readers.
 func boltOptions() *bolt.Options {
 	opts := &bolt.Options{
 		Timeout:        time.Second,
@@ -41,13 +41,13 @@ func boltOptions() *bolt.Options {
 	return opts
 }
 
-// damageError says that a file cannot be used, and that it is not because of a newer version.
+// damageError means that a file is corrupt, as opposed to written by a newer version.
 type damageError struct{ err error }
 
 func (e *damageError) Error() string { return "state.db is damaged: " + e.err.Error() }
 func (e *damageError) Unwrap() error { return e.err }
 
-// discard deletes the database. Nothing is lost by it: the log and its snapshots have it all.
+// discard deletes the database. No data is lost, because it can be rebuilt from the log and snapshots.
 func (db *DB) discard(reason string) error {
 	switch err := os.Remove(db.path()); {
 	case errors.Is(err, os.ErrNotExist):
@@ -59,8 +59,8 @@ func (db *DB) discard(reason string) error {
 	return nil
 }
 
-// openFile opens state.db, if it is sound, or begins a new one. That needs the mark: a state that is
-// not synced must not look like one that is, whenever the machine goes down.
+// openFile opens state.db if it is valid, and otherwise creates a new one. marked is the error from writing the dirty
+// file. Creating requires that file, so that an unsynced state never looks clean after a machine crash.
 func (db *DB) openFile(marked error) error {
 	if _, err := os.Stat(db.path()); err != nil && marked != nil {
 		return marked
@@ -82,7 +82,7 @@ func (db *DB) openFile(marked error) error {
 	return nil
 }
 
-// mark makes up for a mark that could not be left when the state was opened.
+// mark writes the dirty file if Open could not.
 func (db *DB) mark() error {
 	if db.unmarked == "" {
 		return nil
@@ -110,7 +110,7 @@ func openExisting(path string) (*bolt.DB, meta, error) {
 	return b, m, nil
 }
 
-// prepare fills an empty database and verifies one that is not.
+// prepare initializes an empty database, or verifies an existing one.
 func prepare(b *bolt.DB) (meta, error) {
 	m := meta{format: fileFormat}
 	var fresh bool
@@ -170,7 +170,7 @@ func verify(tx *bolt.Tx) (meta, error) {
 	return m, nil
 }
 
-// uncleanReason says why the state in dir cannot be trusted, or "".
+// uncleanReason returns why the state in dir cannot be trusted, or "".
 func uncleanReason(dir, bootID string) (string, error) {
 	before, err := os.ReadFile(filepath.Join(dir, dirtyFile))
 	switch {
@@ -184,7 +184,7 @@ func uncleanReason(dir, bootID string) (string, error) {
 	return "the machine went down while state.db was open", nil
 }
 
-// markDirty leaves the boot id, on the disk before anything of the state can be.
+// markDirty durably writes the boot ID to the dirty file. It must precede any write to state.db.
 func markDirty(dir, bootID string) error {
 	if err := atomicfile.Write(filepath.Join(dir, dirtyFile), []byte(bootID), true); err != nil {
 		return fmt.Errorf("state directory: %w", err)
@@ -192,7 +192,7 @@ func markDirty(dir, bootID string) error {
 	return nil
 }
 
-// markClean is called when everything is on the disk.
+// markClean removes the dirty file. The state must have been synced.
 func markClean(dir string) error {
 	if err := os.Remove(filepath.Join(dir, dirtyFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("close state: %w", err)

@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-// hashesKept is of how many changes the hash is remembered.
+// hashesKept is the minimum number of recent state hashes to keep.
 const hashesKept = 4096
 
-// hashes are those of the state after each of its last changes.
+// hashes holds the state hash after each recent change.
 type hashes struct {
 	mu    sync.Mutex
-	floor uint64 // nothing is known of what was before
+	floor uint64 // hashes before this index are unknown
 	list  []hashAt
 }
 
@@ -21,14 +21,14 @@ type hashAt struct {
 	hash  [32]byte
 }
 
-// reset forgets everything, and begins with the one that has been since the last change.
+// reset drops all hashes and starts from the current one.
 func (h *hashes) reset(m meta) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.floor, h.list = m.latestIndex, []hashAt{{m.latestIndex, m.hash}}
 }
 
-// add remembers more, in order.
+// add appends hashes, which must be in index order.
 func (h *hashes) add(more []hashAt) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -39,13 +39,13 @@ func (h *hashes) add(more []hashAt) {
 	}
 }
 
-// AppliedHash gives [DB.Applied] and [DB.Hash] of one moment.
+// AppliedHash returns [DB.Applied] and [DB.Hash] atomically.
 func (db *DB) AppliedHash() (index uint64, hash string) {
 	m := db.current()
 	return m.index, hex.EncodeToString(m.hash[:])
 }
 
-// HashAt is what [DB.Hash] was when index was applied; false if that is too long ago or to come.
+// HashAt returns the value of [DB.Hash] at index. It returns false if index is too old or not yet applied.
 func (db *DB) HashAt(index uint64) (string, bool) {
 	if index > db.Applied() {
 		return "", false

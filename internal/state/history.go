@@ -12,48 +12,48 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// The history has who changed which resource, and what was before. Commands that have an [Origin] are part of it.
-// What a resource was like is kept once however often it was like that, from when it is replaced on; what it is
-// like now is in the resource.
+// The history records the author and the previous content of each change made by a command with an [Origin]. Previous
+// contents are deduplicated by hash and stored when they are replaced; the current content is read from the resource
+// itself.
 
-// How much is kept. The oldest transactions go when a new one comes, by its time and not by a clock. All nodes
-// must do the same, so a change needs another level.
+// History limits. The oldest transactions are trimmed when a new one is added, based on its timestamp rather than a
+// clock. All nodes must trim alike, so changing these requires a new feature level.
 const (
 	maxHistory      = 10_000
 	maxHistoryBytes = 64 << 20
 	maxHistoryAge   = 90 * 24 * time.Hour
 )
 
-// bounds are how many transactions are kept, and how many bytes. One that alone brings along more than half of
-// that is kept without what was before.
+// bounds limit the history by transactions and bytes. A transaction whose previous contents exceed half the byte
+// limit is recorded without them.
 type bounds struct{ count, bytes uint64 }
 
 // Transaction is a command that the history keeps.
 type Transaction struct {
-	// Index is the version of what it changed.
+	// Index is the version that it assigned to the changed resources.
 	Index uint64
 	// Time is when it was made, UTC.
 	Time time.Time
 	Origin
-	// Changes are those of resources. There are none if it restored a backup, or only has a [CanaryEvent].
+	// Changes lists the changed resources. It is empty for a backup restore, or if there is only a [CanaryEvent].
 	Changes []Revision
-	// Large tells that what was before is not kept: it was too much.
+	// Large is true if the previous contents were too large to keep.
 	Large bool
 }
 
 // Revision is what a transaction did to a resource.
 type Revision struct {
 	Key resource.Key
-	// Before and After are what it was like.
+	// Before and After identify the old and new content.
 	Before, After Content
-	// Version is that of Before.
+	// Version is the version of Before.
 	Version uint64
 }
 
-// Content is the SHA-256 of [Record.Data]. The zero value is that of a resource that does not exist.
+// Content is the SHA-256 of [Record.Data]. The zero value stands for a resource that does not exist.
 type Content [sha256.Size]byte
 
-// ContentOf gives the content of data; nil is that of no resource.
+// ContentOf hashes data. It returns the zero value for nil.
 func ContentOf(data []byte) Content {
 	if data == nil {
 		return Content{}
@@ -61,10 +61,10 @@ func ContentOf(data []byte) Content {
 	return sha256.Sum256(data)
 }
 
-// Exists tells whether there is a resource.
+// Exists reports whether c belongs to an existing resource.
 func (c Content) Exists() bool { return c != Content{} }
 
-// keep adds what a command did to the history.
+// keep records a command's changes in the history.
 func (b *batch) keep(cmd *Command, p *plan) error {
 	t := Transaction{Index: p.version, Time: cmd.Time, Origin: *cmd.Origin}
 	var before []*stored
@@ -99,11 +99,11 @@ func (b *batch) keep(cmd *Command, p *plan) error {
 	if t.Large = uint64(size) > b.bounds.bytes/2; t.Large {
 		before = nil
 	}
-	return b.remembers(&t, before)
+	return b.addTransaction(&t, before)
 }
 
-// remembers stores a transaction, and forgets the oldest ones.
-func (b *batch) remembers(t *Transaction, before []*stored) error {
+// addTransaction stores a transaction and trims the history.
+func (b *batch) addTransaction(t *Transaction, before []*stored) error {
 	history, err := b.tx.CreateBucketIfNotExists(bucketHistory)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (b *batch) remembers(t *Transaction, before []*stored) error {
 		}
 	}
 	value := t.encode()
-	if old := history.Get(indexKey(t.Index)); old != nil { // of another cluster, if versions did not begin anew
+	if old := history.Get(indexKey(t.Index)); old != nil { // from another cluster, after a restore without Anew
 		if err := b.forget(history, contents, indexKey(t.Index), old); err != nil {
 			return err
 		}
@@ -131,7 +131,7 @@ func (b *batch) remembers(t *Transaction, before []*stored) error {
 	return b.trim(history, contents, t.Time)
 }
 
-// trim forgets the oldest transactions while there are too many, or too old ones.
+// trim deletes the oldest transactions while the history exceeds its count, size or age limit.
 func (b *batch) trim(history, contents *bolt.Bucket, now time.Time) error {
 	for {
 		key, value := history.Cursor().First()
@@ -165,8 +165,8 @@ func (b *batch) forget(history, contents *bolt.Bucket, key, value []byte) error 
 	return history.Delete(key)
 }
 
-// count counts how many revisions have a content before them, and stores it as long as there are any. data is
-// needed for the first one.
+// count adds more to a content's reference count, and deletes the content at zero. data is needed only for the first
+// reference.
 func (b *batch) count(contents *bolt.Bucket, of Content, data []byte, more int) error {
 	var users uint64
 	if value := contents.Get(of[:]); value != nil {

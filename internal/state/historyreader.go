@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// History lists the transactions before an index, 0 for all, the newest one first. After an error it is over.
+// History iterates over the transactions before an index, or all for 0, newest first. Iteration stops after an error.
 func (r *Reader) History(before uint64) iter.Seq2[*Transaction, error] {
 	return func(yield func(*Transaction, error) bool) {
 		bucket := r.tx.Bucket(bucketHistory)
@@ -33,7 +33,7 @@ func (r *Reader) History(before uint64) iter.Seq2[*Transaction, error] {
 	}
 }
 
-// Transaction finds the one that gave a version to resources; nil if it is not in the history.
+// Transaction returns the transaction that assigned a version, or nil if it is not in the history.
 func (r *Reader) Transaction(index uint64) (*Transaction, error) {
 	bucket := r.tx.Bucket(bucketHistory)
 	if bucket == nil {
@@ -46,8 +46,8 @@ func (r *Reader) Transaction(index uint64) (*Transaction, error) {
 	return decodeTransaction(indexKey(index), value)
 }
 
-// Content reads what a resource was like; false if that is not kept any more. It can be read from a resource that is
-// like that now, so its key is needed, too.
+// Content returns a resource's content by hash, or false if it is no longer kept. It needs the key because current
+// content is read from the resource itself.
 func (r *Reader) Content(key resource.Key, content Content) (Record, bool, error) {
 	if bucket := r.tx.Bucket(bucketContents); bucket != nil {
 		if value := bucket.Get(content[:]); value != nil {
@@ -78,7 +78,7 @@ func verifyHistory(tx *bolt.Tx) error {
 	return nil
 }
 
-// countHistory recomputes how much there is, for a restored database.
+// countHistory recomputes the history's count and size after a restore.
 func (m *meta) countHistory(tx *bolt.Tx) error {
 	m.history, m.historyBytes = 0, 0
 	if bucket := tx.Bucket(bucketHistory); bucket != nil {
@@ -101,7 +101,7 @@ func (m *meta) countHistory(tx *bolt.Tx) error {
 	return nil
 }
 
-// checkHistory says what is wrong with a record of a snapshot.
+// checkHistory validates a history or content record of a snapshot.
 func checkHistory(s section, key, value []byte) error {
 	if s == sectionHistory {
 		_, err := decodeTransaction(key, value)

@@ -2,15 +2,15 @@ package state
 
 import "slices"
 
-// The kinds of the store's own resources. They are not in the registry: nobody can name them from
-// outside, and their data is the business of the package that each comment names. They are
-// conditioned, versioned, replicated and saved like all others, and can need each other, see [Op].
+// The store's internal kinds. They are not in the registry, so clients cannot address them, and their data belongs to
+// the package named in each comment. Like other resources they support conditions, are versioned, replicated and
+// persisted, and can depend on each other; see [Op].
 const (
-	// DataKey is an encrypted key that secrets are encrypted with; package keyring.
+	// DataKey is a wrapped key that encrypts secrets; package keyring.
 	DataKey = "datakey"
 	// Member is a server of the cluster, by its id; package raftstorage.
 	Member = "member"
-	// Session is a node from its start to its end: what it locks is freed with it; package raftstorage.
+	// Session is one run of a node. Its locks are released when it ends; package raftstorage.
 	Session = "session"
 	// Lock is held by a session. Its version is the fencing token; package raftstorage.
 	Lock = "lock"
@@ -18,7 +18,7 @@ const (
 	Job = "job"
 	// File is a value of the certificate storage, by its path; package raftstorage.
 	File = "file"
-	// Setting is something that the whole cluster has in common; package raftstorage.
+	// Setting is a cluster-wide setting; package raftstorage.
 	Setting = "setting"
 	// Candidate is a change that is tried before it is made; package change.
 	Candidate = "candidate"
@@ -30,10 +30,10 @@ const (
 
 var (
 	internalKinds = []string{DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part}
-	// clusterKinds are about the servers of one cluster: they are not part of a backup, and stay
-	// when one is restored. A restored backup has no parts left.
+	// clusterKinds are specific to one cluster. They are omitted from backups and survive a restore, except that a
+	// restore deletes all parts.
 	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part}
 )
 
-// Internal tells the store's own kinds from those in the registry.
+// Internal reports whether kind is one of the store's own rather than in the registry.
 func Internal(kind string) bool { return slices.Contains(internalKinds, kind) }

@@ -19,7 +19,7 @@ import (
 //	chunkorder index -> sha256
 //	expiries   when, kind 0 namespace 0 name -> nothing
 //	history    version -> transaction
-//	contents   sha256 -> what resources of the history were like
+//	contents   sha256 -> previous content of a resource
 //
 // refs, claims and expiries are derived and not part of snapshots.
 var (
@@ -41,7 +41,7 @@ var (
 	}
 )
 
-// join makes a key of parts, which have no zero bytes, or at least the last one not.
+// join joins parts with zero bytes. Only the last part may contain one.
 func join(parts ...string) []byte {
 	n := len(parts)
 	for _, p := range parts {

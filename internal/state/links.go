@@ -12,23 +12,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// linkedFirst is the order in which kinds are named in "still linked"; others come after.
+// linkedFirst is the order of preference for the kind named in a "still linked" error. Other kinds come last.
 var linkedFirst = []string{"route", "service", "module", "domain", "collection"}
 
 // checkUnused reports a deleted resource that others still need.
 func (p *plan) checkUnused(e *effect) error {
 	kinds, err := p.linkedKinds(e, func(*effect) bool { return true })
 	if err == nil && len(kinds) > 0 {
-		p.mistaken(e.op, e.key, resource.Errorf(resource.InUse, "cannot delete %s: %s: %s still linked", e.key.Kind, e.key.Name, plural(firstKind(kinds))))
+		p.fail(e.op, e.key, resource.Errorf(resource.InUse, "cannot delete %s: %s: %s still linked", e.key.Kind, e.key.Name, plural(firstKind(kinds))))
 	}
 	return err
 }
 
-// linkedKinds lists the kinds of resources that will refer to that of e: those that the command
-// does not touch, and those of the others that count. Those whose time is over are removed.
+// linkedKinds returns the kinds of the resources that will refer to e: those that the command does not touch, and
+// touched ones for which count is true. Expired referrers are deleted instead.
 func (p *plan) linkedKinds(e *effect, count func(*effect) bool) (map[string]bool, error) {
 	kinds := map[string]bool{}
-	// Those that the command does not touch, from the index: one look per kind of source.
+	// Find untouched referrers in the index, with one seek per source kind.
 	prefix := refPrefix(e.key)
 	cursor := p.tx.Bucket(bucketRefs).Cursor()
 	for k, _ := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); {
@@ -53,7 +53,7 @@ func (p *plan) linkedKinds(e *effect, count func(*effect) bool) (map[string]bool
 	return kinds, nil
 }
 
-// touches tells whether the command is about a resource, or removes it because its time is over.
+// touches reports whether the command affects a resource. An expired one is added to the plan for deletion.
 func (p *plan) touches(key resource.Key) (bool, error) {
 	if p.touched[key] != nil {
 		return true, nil
@@ -66,7 +66,7 @@ func (p *plan) touches(key resource.Key) (bool, error) {
 	return true, err
 }
 
-// linkedTo lists what the command leaves of resources that refer to target.
+// linkedTo returns the effects whose new value refers to target.
 func (p *plan) linkedTo(target resource.Key) []*effect {
 	if p.linked == nil {
 		p.linked = map[resource.Key][]*effect{}
@@ -108,7 +108,7 @@ func plural(kind string) string {
 	return kind + "s"
 }
 
-// checkClaims reports what others claim already: one mistake for each field and owner.
+// checkClaims reports conflicting claims, with one failure per field and owner.
 func (p *plan) checkClaims(e *effect) {
 	type clash struct{ field, owner string }
 	texts := map[clash][]string{}
@@ -129,13 +129,13 @@ func (p *plan) checkClaims(e *effect) {
 		if len(texts[cl]) > 1 {
 			verb = "are"
 		}
-		p.mistaken(e.op, e.key, resource.Invalid(cl.field, "", "%s %s already claimed by %s %s",
+		p.fail(e.op, e.key, resource.Invalid(cl.field, "", "%s %s already claimed by %s %s",
 			strings.Join(texts[cl], ", "), verb, e.key.Kind, cl.owner))
 	}
 }
 
-// owner finds another resource than e that claims token when the command is done. Of two that
-// the command itself puts, the later one is wrong.
+// owner returns the name of a resource other than e that claims token after the command. If the command itself puts
+// both, the later one is rejected.
 func (p *plan) owner(e *effect, token string) (string, bool) {
 	if name := p.tx.Bucket(bucketClaims).Get(claimKey(e.key, token)); name != nil {
 		key := resource.Key{Kind: e.key.Kind, Namespace: e.key.Namespace, Name: string(name)}
@@ -215,8 +215,7 @@ func unlink(tx *bolt.Tx, key resource.Key, s *stored) error {
 	return unlinkExpiry(tx, key, s)
 }
 
-// Referrers lists the resources that refer to target, ordered by kind, namespace and name. After
-// an error the listing is over.
+// Referrers lists the resources that refer to target, ordered by kind, namespace and name. Iteration stops after an error.
 func (r *Reader) Referrers(target resource.Key) iter.Seq2[resource.Key, error] {
 	return func(yield func(resource.Key, error) bool) {
 		prefix := refPrefix(target)

@@ -13,7 +13,7 @@ const fileFormat = 1
 
 var metaKey = []byte("state")
 
-// meta is what the state knows about itself; written in the transaction of each batch.
+// meta is the state's metadata. It is written in each batch's transaction.
 type meta struct {
 	format      uint64
 	index, term uint64 // last applied entry
@@ -32,7 +32,7 @@ type meta struct {
 	history, historyBytes uint64
 }
 
-// metaTaken is a field that versions which do not know it skip.
+// metaTaken is in the ignorable range, so older versions skip it.
 const metaTaken = ignorable + 1
 
 func (m *meta) encode() []byte {
@@ -113,7 +113,7 @@ func decodeMeta(value []byte) (meta, error) {
 // sealID is what encrypted values are bound to.
 func (m *meta) sealID() string { return cmp.Or(m.origin, m.clusterID) }
 
-// rename gives the cluster an id; "" leaves it as it is.
+// rename sets the cluster ID, unless id is empty.
 func (m *meta) rename(id string) {
 	if id == "" || id == m.clusterID {
 		return
@@ -124,11 +124,11 @@ func (m *meta) rename(id string) {
 	}
 }
 
-// version is what a change at index gives to resources.
+// version returns the resource version assigned at a log index.
 func (m *meta) version(index uint64) uint64 { return index + m.ahead }
 
-// anew has versions go on above highest, and above the microseconds since 1970: whatever another cluster
-// has given, or this one in entries that it has lost, was lower.
+// anew makes versions continue above both highest and the command's Unix time in microseconds. Any version assigned
+// by another cluster, or by this one in entries that it has lost, is lower.
 func (m *meta) anew(cmd *Command, index, highest uint64) {
 	if cmd.Anew {
 		m.ahead = max(m.version(index), highest+1, uint64(max(cmd.Time.UnixMicro(), 0))) - index
@@ -139,8 +139,7 @@ func (m *meta) anew(cmd *Command, index, highest uint64) {
 // index of the entry until a restore or a recovery, see [Command.Anew].
 func (db *DB) VersionOf(entry uint64) uint64 { return entry + db.current().ahead }
 
-// EntryOf is the entry of the log that gave a resource a version; 0 if that was before versions began
-// anew.
+// EntryOf returns the log index that assigned a version, or 0 if it predates the last [Command.Anew].
 func (db *DB) EntryOf(version uint64) uint64 {
 	ahead := db.current().ahead
 	return max(version, ahead) - ahead

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// Origin says who makes a change, and by what means.
+// Origin identifies the author of a change and the client used.
 type Origin struct {
-	// Author is the token, the user or the subject of a certificate, as the server knows them; "" if nobody had to say.
+	// Author is the token, user or certificate subject that the server authenticated, or "" if there was none.
 	Author string
-	// Source is the means: command, file, console, or "" for any other client of the admin API.
+	// Source is the kind of client: command, file, console, or "" for any other client of the admin API.
 	Source string
 	// Reverts is the transaction that the change undoes, or 0.
 	Reverts uint64
@@ -19,20 +19,20 @@ type Origin struct {
 
 type originKey struct{}
 
-// WithOrigin has the changes that are made with the context come from o.
+// WithOrigin returns a context whose changes are attributed to o.
 func WithOrigin(ctx context.Context, o Origin) context.Context {
 	return context.WithValue(ctx, originKey{}, o)
 }
 
-// OriginOf is what [WithOrigin] said.
+// OriginOf returns the origin set by [WithOrigin].
 func OriginOf(ctx context.Context) Origin {
 	o, _ := ctx.Value(originKey{}).(Origin)
 	return o
 }
 
-// Keeps tells whether the history keeps a command with some operations: one that changes resources which people
-// make. What the store has for itself is none of them; documents are only if they come from a person, as far as
-// [Origin.Source] tells, and not from a module or another program.
+// Keeps reports whether the history records a command with these operations, which it does for canary events and for
+// changes to user resources. Internal kinds never count. Documents count only if [Origin.Source] indicates a person,
+// rather than a module or another program.
 func (o Origin) Keeps(ops []Op) bool {
 	if o.Canary.ID != "" {
 		return true

@@ -15,29 +15,29 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Restore is a change that replaces everything that users of the cluster own by a backup. The bytes
-// of the backup are resources of the kind [Part] by then, in the namespace ID and ordered by name;
-// they are gone afterwards, as are those of other backups. Members, sessions, locks and settings
-// stay. What is different from before gets the index as its version.
+// Restore is a change that replaces all user data with a backup. The backup must already be stored as [Part]
+// resources in the namespace ID, ordered by name. All parts are deleted afterwards, including those of other backups.
+// Members, sessions, locks and settings are kept. Resources that differ from their current value get the restore's
+// version.
 //
-// It is refused, and nothing happens, with the code conflict if the parts are not all there, and
-// validation_failed if there is something wrong in them. So all nodes restore, or none.
+// It fails without effect, with the code conflict if parts are missing or validation_failed if their content is
+// invalid. Either all nodes restore or none does.
 type Restore struct {
-	// ID tells backups that are on their way apart; at most 1 KiB, without zero bytes.
+	// ID distinguishes concurrent uploads. It is at most 1 KiB, without zero bytes.
 	ID string
 	// Sum is the SHA-256 of the bytes of the backup.
 	Sum [sha256.Size]byte
 }
 
-// PartSize is how many bytes of a backup one [Part] can have, so that it is one entry of the log.
+// PartSize is the maximum size of a [Part], chosen to fit in one log entry.
 const PartSize = chunkSize
 
-// PutPart makes the operation that stores a piece of a backup; number counts from 0.
+// PutPart returns the operation that stores a piece of a backup; number counts from 0.
 func (r *Restore) PutPart(number int, data []byte) Op {
 	return Op{Key: resource.Key{Kind: Part, Namespace: r.ID, Name: fmt.Sprintf("%08d", number)}, Data: data}
 }
 
-// changes are what travels.
+// changes returns the wire form of the restore.
 func (r *Restore) changes(c *Command) ([]change, error) {
 	if len(c.Ops) > 0 || c.ClusterID != "" {
 		return nil, resource.Errorf(resource.BadRequest, "a backup must be restored by a command of its own")
@@ -48,14 +48,14 @@ func (r *Restore) changes(c *Command) ([]change, error) {
 	return []change{{typ: restoreBackup, key: resource.Key{Kind: Part, Name: r.ID}, data: r.Sum[:]}}, nil
 }
 
-// restore is what a change was made of.
+// restore converts a change back to a Restore.
 func (c change) restore() *Restore {
 	r := &Restore{ID: c.key.Name}
 	copy(r.Sum[:], c.data)
 	return r
 }
 
-// restores gives the backup that a decoded command replaces everything by, or nil.
+// restores returns the restore that a decoded command performs, or nil.
 func (c *Command) restores() *Restore {
 	if len(c.changes) != 1 || c.changes[0].typ != restoreBackup {
 		return nil
@@ -63,7 +63,8 @@ func (c *Command) restores() *Restore {
 	return c.changes[0].restore()
 }
 
-// replaces tells an entry that restores a backup, after a look at the type of its first change.
+// replaces reports whether an entry restores a backup. It peeks at the first change's type to avoid decoding other
+// entries.
 func replaces(entry []byte) bool {
 	if len(entry) == 0 || entry[0] != formatPlain {
 		return false
@@ -129,7 +130,7 @@ func (p *partReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// matches reads what is left and says whether all of it is what it should be.
+// matches reads the remaining parts and reports whether the whole backup has the given hash.
 func (p *partReader) matches(sum [sha256.Size]byte) bool {
 	_, err := io.Copy(io.Discard, p)
 	return err == nil && slices.Equal(p.sum.Sum(nil), sum[:])

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
 )
 
-// StoredNames lists the names of the resources of a kind in a state that nobody has open, without
-// changing anything. It is for deciding what to do with a directory that cannot be opened.
+// StoredNames lists the names of a kind's resources in a state that is not open, without modifying it. It helps
+// decide what to do with a directory that cannot be opened.
 func StoredNames(dir, kind string) (names []string, err error) {
 	path := filepath.Join(dir, FileName)
 	report, err := boltfile.Check(path)

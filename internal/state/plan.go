@@ -10,13 +10,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// plan works out what a command would do, on top of what tx holds, without writing. [DB.Check]
-// drops it; applying a command writes it when there are no mistakes, and that is why the two
-// always agree.
+// plan computes a command's effects on top of tx, without writing. [DB.Check] discards the plan, and Apply writes it
+// if there are no failures, so the two always agree.
 //
-// Operations are run in order on a copy: each sees the resources that the ones before it left.
-// References, claims and "still linked" are judged once, on what the whole command leaves
-// behind; so two routes can swap their paths, and a service can go together with its routes.
+// Operations run in order on a copy, and each sees the effects of earlier ones. References, claims and "still linked"
+// are checked once, against the command's final state. Two routes can therefore swap paths, and a service can be
+// deleted together with its routes.
 type plan struct {
 	tx       *bolt.Tx
 	version  uint64 // of what is changed
@@ -24,7 +23,7 @@ type plan struct {
 	touched  map[resource.Key]*effect
 	order    []*effect // in the order of the first operation
 	results  []OpResult
-	mistakes []mistake
+	failures []failure
 	cluster  string
 	claimed  map[string]*effect         // by the key of the claim: the first effect that has it
 	linked   map[resource.Key][]*effect // by the target of a reference: the effects that have it
@@ -34,12 +33,12 @@ type plan struct {
 type effect struct {
 	key      resource.Key
 	old, new *stored              // nil: absent
-	checked  []resource.Reference // those of new, with the fingerprints of this command; nil if it is not put
+	checked  []resource.Reference // new's references with this command's fingerprints; nil unless put
 	op       int                  // the last operation on it
 }
 
-// mistake is an error of one operation.
-type mistake struct {
+// failure is the error of one operation.
+type failure struct {
 	op  int
 	key resource.Key
 	err error
@@ -47,21 +46,21 @@ type mistake struct {
 
 func (e *effect) changed() bool { return !equalStored(e.old, e.new) }
 
-// newPlan runs changes. The error is that of the database.
+// newPlan plans changes. It returns only database errors; failed operations are recorded in the plan.
 func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time) (*plan, error) {
 	p := &plan{tx: tx, version: m.version(index), now: now, touched: map[resource.Key]*effect{}}
 	for i, c := range changes {
 		if err := c.check(); err != nil {
-			p.mistaken(i, c.key, err)
+			p.fail(i, c.key, err)
 			p.results = append(p.results, OpResult{})
 			continue
 		}
 		if c.typ.ofCluster() {
 			if c.typ == setClusterID && m.clusterID != "" && m.clusterID != c.clusterID {
-				p.mistaken(i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID))
+				p.fail(i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID))
 			}
 			p.cluster = c.clusterID
-			continue // no caller asked for it, so there is no result either
+			continue // not an Op, so it has no result
 		}
 		if err := p.run(i, c); err != nil {
 			return nil, err
@@ -78,15 +77,15 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 			return nil, err
 		}
 	}
-	slices.SortStableFunc(p.mistakes, func(a, b mistake) int { return a.op - b.op })
+	slices.SortStableFunc(p.failures, func(a, b failure) int { return a.op - b.op })
 	return p, nil
 }
 
-func (p *plan) mistaken(op int, key resource.Key, err error) {
-	p.mistakes = append(p.mistakes, mistake{op, key, err})
+func (p *plan) fail(op int, key resource.Key, err error) {
+	p.failures = append(p.failures, failure{op, key, err})
 }
 
-// effect finds the resource as the operations so far left it.
+// effect returns the resource's effect so far, creating it on first use.
 func (p *plan) effect(key resource.Key) (*effect, error) {
 	if e, ok := p.touched[key]; ok {
 		return e, nil
@@ -104,20 +103,20 @@ func (p *plan) effect(key resource.Key) (*effect, error) {
 	return e, nil
 }
 
-// run does one operation to its effect.
+// run applies one operation to the plan.
 func (p *plan) run(i int, c change) error {
 	e, err := p.effect(c.key)
 	if err != nil {
 		return err
 	}
 	if problem := c.cond.check(c.key, e.new); problem != nil {
-		p.mistaken(i, c.key, problem)
+		p.fail(i, c.key, problem)
 	} else if c.typ == deleteResource && e.new == nil {
-		p.mistaken(i, c.key, resource.Errorf(resource.NotFound, "%s not found: %s", c.key.Kind, c.key.Name))
+		p.fail(i, c.key, resource.Errorf(resource.NotFound, "%s not found: %s", c.key.Kind, c.key.Name))
 	}
 	if c.typ == incrementResource {
 		if c, err = c.counted(e.new); err != nil {
-			p.mistaken(i, c.key, err)
+			p.fail(i, c.key, err)
 		}
 	}
 	result := OpResult{Record: Record{Key: c.key}}
@@ -152,7 +151,7 @@ func (p *plan) run(i int, c change) error {
 	return nil
 }
 
-// counted is the change that puts what an increment leaves of a document, which may be nil.
+// counted returns c with its increment applied to the stored document s, which may be nil.
 func (c change) counted(s *stored) (change, error) {
 	if s != nil {
 		c.data, c.expires = s.data, s.expires
@@ -164,7 +163,7 @@ func (c change) counted(s *stored) (change, error) {
 	return c, err
 }
 
-// check says how a condition fails on a resource, which may be nil.
+// check returns an error if the condition does not hold for s, which may be nil.
 func (c Condition) check(key resource.Key, s *stored) error {
 	switch {
 	case c.Mode == Absent && s != nil:
@@ -177,7 +176,7 @@ func (c Condition) check(key resource.Key, s *stored) error {
 	return nil
 }
 
-// checkLinks judges what the command leaves of a resource against everything else.
+// checkLinks checks a resource's references, claims and fingerprints against the command's final state.
 func (p *plan) checkLinks(e *effect) error {
 	if e.new == nil {
 		return p.checkUnused(e)
@@ -190,14 +189,14 @@ func (p *plan) checkLinks(e *effect) error {
 		// A target that this command deletes is reported there, as being in use.
 		if t := p.touched[r.Target]; !exists && (t == nil || t.old == nil) {
 			text := r.Target.Kind + " not found: " + r.Target.Name
-			p.mistaken(e.op, e.key, &resource.FieldError{Field: r.Field, Problem: text, Value: r.Target.Name, Sentence: text})
+			p.fail(e.op, e.key, &resource.FieldError{Field: r.Field, Problem: text, Value: r.Target.Name, Sentence: text})
 		}
 	}
 	p.checkClaims(e)
 	return p.checkFingerprints(e)
 }
 
-// exists tells whether the command leaves a resource.
+// exists reports whether a resource exists after the command.
 func (p *plan) exists(key resource.Key) (bool, error) {
 	if e, ok := p.touched[key]; ok {
 		return e.new != nil, nil
@@ -206,7 +205,7 @@ func (p *plan) exists(key resource.Key) (bool, error) {
 	return kind != nil && kind.Get(itemKey(key)) != nil, nil
 }
 
-// apply writes what the plan found.
+// apply writes the plan's effects.
 func (p *plan) apply() error {
 	for _, e := range p.order {
 		if e.changed() && e.old != nil {

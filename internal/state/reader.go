@@ -14,7 +14,7 @@ import (
 // Reader reads one consistent state. It is valid only inside the function given to [DB.View].
 type Reader struct {
 	tx  *bolt.Tx
-	now time.Time // what has expired by then is not there
+	now time.Time // resources expired by this time are hidden
 }
 
 // View calls fn with the state as it is now; changes made meanwhile are not seen. The error is
@@ -26,7 +26,7 @@ func (db *DB) View(fn func(*Reader) error) error {
 		return err
 	}
 	defer db.release(h)
-	return h.bolt.View(func(tx *bolt.Tx) error { return fn(&Reader{tx, time.Now()}) }) //nolint:forbidigo // readers decide nothing
+	return h.bolt.View(func(tx *bolt.Tx) error { return fn(&Reader{tx, time.Now()}) }) //nolint:forbidigo // reads do not affect replicated state
 }
 
 // Get is [Reader.Get] in a view of its own.
@@ -54,9 +54,9 @@ type getter interface {
 	Get(resource.Key) (Record, bool, error)
 }
 
-// ViewChanges calls fn with the state as it is now, and the changes that led there since s was read last; with resync
-// true, changes were missed, see [Subscription.Next]. So fn never sees a part of a change: [DB.View] may have changes
-// that no subscription knows of yet.
+// ViewChanges calls fn with the current state and the changes since s was last read. If resync is true, changes were
+// missed; see [Subscription.Next]. The state and the changes always match, whereas [DB.View] may see changes that
+// have not been published yet.
 func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, resync bool) error) error {
 	db.applying.Lock()
 	h, err := db.acquire()
@@ -76,14 +76,14 @@ func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, 
 	if err != nil {
 		return err
 	}
-	return fn(&Reader{tx, time.Now()}, changes, resync) //nolint:forbidigo // readers decide nothing
+	return fn(&Reader{tx, time.Now()}, changes, resync) //nolint:forbidigo // reads do not affect replicated state
 }
 
 // Index is the last entry that the state contains.
 func (r *Reader) Index() uint64 {
 	m, err := readMeta(r.tx)
 	if err != nil {
-		return 0 // damaged since it was opened; who follows from here is told to read everything
+		return 0 // damaged since it was opened; a subscriber that starts at 0 rereads everything
 	}
 	return m.index
 }
@@ -120,14 +120,14 @@ func (r *Reader) Claimant(kind, namespace, token string) (Record, bool, error) {
 	return r.Get(key)
 }
 
-// List reads the resources of a kind and namespace, ordered by namespace and name. Namespace ""
-// is all of them. The records may be kept. After an error the listing is over.
+// List reads the resources of a kind and namespace, ordered by namespace and name. Namespace "" is all of them. The
+// records may be kept. Iteration stops after an error.
 func (r *Reader) List(kind, namespace string) iter.Seq2[Record, error] {
 	return r.Filter(kind, namespace, nil)
 }
 
-// Filter is List for those that may is true of. It is asked with a resource as it is stored, which has its JSON
-// somewhere: that takes a small part of the time that reading it does.
+// Filter is like List, but skips resources for which may returns false. may receives the raw stored value, which
+// contains the JSON, so it can reject a resource much faster than decoding would.
 func (r *Reader) Filter(kind, namespace string, may func(stored []byte) bool) iter.Seq2[Record, error] {
 	var prefix []byte
 	if namespace != "" {
@@ -136,21 +136,21 @@ func (r *Reader) Filter(kind, namespace string, may func(stored []byte) bool) it
 	return r.list(context.Background(), kind, prefix, prefix, 0, may)
 }
 
-// Page is List for names that begin with prefix, from the one after so many others on. For the
-// documents of a collection, prefix is [resource.InThatCollection]. What is left out is not read,
-// but walked over; that ends with the error of ctx if ctx does.
+// Page is like List for names that begin with prefix, and skips the first offset of them. For the documents of a
+// collection, prefix is [resource.InThatCollection]. Skipping takes linear time, and stops with ctx's error if ctx is
+// done.
 func (r *Reader) Page(ctx context.Context, kind, namespace, prefix string, offset int) iter.Seq2[Record, error] {
 	beginning := join(namespace, prefix)
 	return r.list(ctx, kind, beginning, beginning, offset, nil)
 }
 
-// After is Page from the name on that comes next to another one, whether that is there or not. So who reads one
-// part after the other misses nothing when resources come and go in between.
+// After is like Page, but starts after name, which need not exist. Paging this way misses nothing when other
+// resources are added or deleted between pages.
 func (r *Reader) After(ctx context.Context, kind, namespace, prefix, name string) iter.Seq2[Record, error] {
 	return r.list(ctx, kind, join(namespace, prefix), append(join(namespace, name), 0), 0, nil)
 }
 
-// walkedAtOnce is how many keys are walked over before somebody asks whether to go on.
+// walkedAtOnce is how many keys are skipped between context checks.
 const walkedAtOnce = 4096
 
 // Count is how many resources Page would list without an offset.
@@ -188,7 +188,7 @@ func (r *Reader) list(ctx context.Context, kind string, prefix, from []byte, off
 					yield(Record{}, context.Cause(ctx))
 					return
 				}
-				if len(over) == 0 { // so this one is there, and need not be read
+				if len(over) == 0 { // nothing has expired, so skip without decoding
 					skip--
 					continue
 				}
@@ -217,9 +217,9 @@ func (r *Reader) list(ctx context.Context, kind string, prefix, from []byte, off
 	}
 }
 
-// Level gives the names of a kind that begin with prefix, each up to the first slash after it: what a
-// directory has in it. A name may come twice, once with things below it and once without. What is below is not
-// read, however much it is. It ends with the error of ctx if ctx does.
+// Level lists a directory: the names of a kind that begin with prefix, each cut at the next slash. A name appears
+// twice if it is both a resource and a directory. Subdirectories are skipped without being read. Iteration stops with
+// ctx's error if ctx is done.
 func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		bucket := r.tx.Bucket(bucketResources).Bucket([]byte(kind))

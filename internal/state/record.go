@@ -18,10 +18,10 @@ type Record struct {
 	CreatedAt time.Time
 	// UpdatedAt is when it last changed, UTC.
 	UpdatedAt time.Time
-	// Version grows with every change. It is the index of the log entry that last changed it, until
-	// versions begin anew, see [Command.Anew].
+	// Version grows with every change. It is the index of the log entry that last changed it, plus an offset after
+	// [Command.Anew].
 	Version uint64
-	// Fingerprint is what [resource.Object] said, or "".
+	// Fingerprint is the fingerprint of the [resource.Object], or "".
 	Fingerprint string
 }
 
@@ -48,7 +48,7 @@ type stored struct {
 	refs             []resource.Reference
 	claims           []resource.Claim
 	fingerprint      string
-	expires          int64 // from when on it does not exist any more, milliseconds since 1970; 0 is never
+	expires          int64 // Unix time in milliseconds; 0 means never
 }
 
 // The fields of a stored resource.
@@ -75,7 +75,7 @@ func (s *stored) encode() []byte {
 	return appendChecksum(b)
 }
 
-// decodeStored reads a value. Its data is a part of value; its strings are copies.
+// decodeStored decodes a stored value. The result's data aliases value; its strings are copies.
 func decodeStored(value []byte, links bool) (*stored, error) {
 	body, err := cutChecksum(value)
 	if err != nil {
@@ -116,7 +116,7 @@ func decodeStored(value []byte, links bool) (*stored, error) {
 	return s, err
 }
 
-// record makes what callers see, with a copy of the data.
+// record returns s as a Record, with a copy of the data.
 func (s *stored) record(key resource.Key) Record {
 	return Record{
 		Key:         key,

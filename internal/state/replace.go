@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// replace applies an entry that restores a backup. A *HaltError means that it is not understood, a *StorageError that
-// it can be applied again.
+// replace applies an entry that restores a backup. A *HaltError means that the entry is not understood, and a
+// *StorageError that it can be retried.
 func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -54,7 +54,7 @@ func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 	if err != nil {
 		return &StorageError{err}
 	}
-	// Refused, or applied before: the entry changes nothing, but it was applied.
+	// The command was rejected or is a duplicate. Only advance the applied index.
 	nothing := make([]Outcome, 1)
 	if panicked := db.applyBatch([]Entry{{Index: e.Index, Term: e.Term, NoOp: true}}, nothing); panicked != nil {
 		return &StorageError{panicked}
@@ -63,7 +63,7 @@ func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 	return nothing[0].Err
 }
 
-// replacement makes a state of a backup and of what stays of the state before.
+// replacement builds a new state from a backup and the retained parts of the old state.
 type replacement struct {
 	window  int // how many ids of commands are remembered
 	bounds  bounds
@@ -78,7 +78,7 @@ type replacement struct {
 	changed uint64
 }
 
-// begin makes an empty database.
+// begin creates an empty database.
 func (r *replacement) begin(path string) (err error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -89,7 +89,7 @@ func (r *replacement) begin(path string) (err error) {
 	return r.fresh.Update(func(tx *bolt.Tx) error { return create(tx, &meta{format: fileFormat}) })
 }
 
-// drop gives up a database that was begun.
+// drop closes and deletes the unfinished database.
 func (r *replacement) drop(path string) error {
 	if r.fresh == nil {
 		return nil
@@ -97,8 +97,8 @@ func (r *replacement) drop(path string) error {
 	return errors.Join(r.fresh.Close(), os.Remove(path))
 }
 
-// build fills it. Errors are those of the disk, and of a newer version; what is wrong with the
-// backup is the outcome, the same on every node.
+// build fills the new database. It returns disk errors and errors caused by a newer format. An invalid backup is
+// reported in the outcome instead, identically on every node.
 func (r *replacement) build() error {
 	return r.old.View(func(tx *bolt.Tx) error {
 		r.outcome = Outcome{Index: r.entry.Index}
@@ -130,14 +130,13 @@ func (r *replacement) build() error {
 	})
 }
 
-// contentError is something in a backup that cannot be, however well it was written.
+// contentError means that a well-formed backup has inconsistent content.
 type contentError struct{ err error }
 
 func (e *contentError) Error() string { return e.err.Error() }
 func (e *contentError) Unwrap() error { return e.err }
 
-// check reads the parts once, to the end. The first error is the outcome, the second one that of
-// the database or of a newer version.
+// check verifies the whole backup. refused rejects the command; err is a database error or is caused by a newer format.
 func (r *replacement) check(tx *bolt.Tx) (backup meta, refused, err error) {
 	in := newPartReader(tx, r.restore.ID)
 	var highest uint64
@@ -157,7 +156,7 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, refused, err error) {
 	switch {
 	case in.err != nil:
 		return backup, nil, in.err
-	case !in.matches(r.restore.Sum): // before err, which follows from it
+	case !in.matches(r.restore.Sum): // checked before err, which missing parts would cause
 		return backup, &resource.Error{Code: resource.Conflict, Message: "parts of the backup are missing: another one was restored at the same time"}, nil
 	case errors.As(err, &unknown):
 		return backup, nil, err
@@ -196,7 +195,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	}
 	b := &batch{tx: l.tx, meta: r.meta, window: r.window, bounds: r.bounds, rewind: new(rewindLog)}
 	if r.cmd.Origin != nil {
-		if err := b.remembers(&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil); err != nil {
+		if err := b.addTransaction(&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil); err != nil {
 			return err
 		}
 	}
@@ -210,7 +209,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	return l.commit()
 }
 
-// put writes a resource of the backup. One that is not stored in just that way is a new one.
+// put writes a resource from the backup. It gets a new version unless the stored value is identical.
 func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte) error {
 	var same bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
@@ -228,8 +227,8 @@ func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte
 	return l.add(sectionResource, join(key.Kind, key.Namespace, key.Name), value)
 }
 
-// keep copies what stays of the old state: what is about the servers, and what is remembered of
-// commands, so that one which is sent again is not applied again.
+// keep copies what survives from the old state: cluster-specific resources, pending chunks, and command IDs, so that
+// a retried command is not applied twice.
 func (r *replacement) keep(l *loader, tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
 	for _, name := range clusterKinds {
@@ -254,7 +253,7 @@ func (r *replacement) keep(l *loader, tx *bolt.Tx) error {
 	return tx.Bucket(bucketChunks).ForEach(func(k, v []byte) error { return l.add(sectionChunk, k, v) })
 }
 
-// describe turns the description of the old state into that of the new one.
+// describe updates the old state's metadata for the new state.
 func (r *replacement) describe(backup meta) {
 	m := &r.meta
 	h := sha256.New()
@@ -271,7 +270,7 @@ func (r *replacement) describe(backup meta) {
 	}
 }
 
-// danglingRefs says whether something is referred to that is not there.
+// danglingRefs returns an error if a reference has no target.
 func danglingRefs(tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
 	return tx.Bucket(bucketRefs).ForEach(func(k, _ []byte) error {

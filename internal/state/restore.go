@@ -13,9 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 )
 
-// Restore replaces the state by a snapshot. The snapshot is written to a file of its own and
-// verified to the last byte first; if anything is wrong with it the state stays as it is. Views
-// that are open go on reading the old state. Subscribers are told to read everything again.
+// Restore replaces the state with a snapshot. The snapshot is first written to a separate file and fully verified; if
+// it is invalid, the state is unchanged. Open views keep reading the old state. Subscribers must resync.
 func (db *DB) Restore(r io.Reader) error {
 	db.applying.Lock()
 	defer db.applying.Unlock()
@@ -36,8 +35,8 @@ func (db *DB) Restore(r io.Reader) error {
 	return nil
 }
 
-// swap goes on with another file, which is at its place already; the caller holds applying. Who
-// reads the old one can go on.
+// swap switches to a new file that has already been renamed into place. The caller holds applying. Readers of the old
+// file are not interrupted.
 func (db *DB) swap(b *bolt.DB, m meta) {
 	old := db.handle
 	db.hashes.reset(m) // before [DB.HashAt] looks for it
@@ -49,7 +48,7 @@ func (db *DB) swap(b *bolt.DB, m meta) {
 	db.waiters.reached(m.index)
 }
 
-// build makes state.db of a snapshot, in place of the old one.
+// build creates a database from a snapshot and renames it over state.db.
 func (db *DB) build(r io.Reader) (*bolt.DB, meta, error) {
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, meta{}, err

@@ -12,9 +12,9 @@ import (
 
 // Restored describes the backup that was restored last.
 type Restored struct {
-	// ID is that of the [Restore].
+	// ID is the ID of the [Restore].
 	ID string `json:"id"`
-	// ClusterID and Index say what it was a backup of.
+	// ClusterID and Index identify the state that was backed up.
 	ClusterID string `json:"cluster"`
 	Index     uint64 `json:"index"`
 	// Taken is when it was made, UTC.
@@ -43,12 +43,12 @@ func (db *DB) LastRestore() (restored Restored, found bool, err error) {
 	return restored, found, err
 }
 
-// note writes what is being restored.
+// note records the restore, for [DB.LastRestore].
 func (r *replacement) note(tx *bolt.Tx, backup meta) error {
 	header, at := backup.header(), r.cmd.Time.UTC()
 	data, err := json.Marshal(Restored{ID: r.restore.ID, ClusterID: header.ClusterID, Index: header.Index, Taken: header.Taken, At: at})
 	if err != nil {
-		return &contentError{err} // a time that has no text: the same on every node
+		return &contentError{err} // an unencodable time, which fails on every node alike
 	}
 	kind, err := tx.Bucket(bucketResources).CreateBucketIfNotExists([]byte(restoredKey().Kind))
 	if err != nil {

@@ -16,21 +16,21 @@ import (
 
 // A snapshot is, in this order:
 //
-//	magic     8 bytes, others for a backup
+//	magic     8 bytes, different for a backup
 //	version   1 byte
 //	header    length as uvarint, then a message: the meta of the state
 //	body      zstd: records, each a length as uvarint and a message; a length of 0; the count of
 //	          records as 8 bytes; the SHA-256 of everything before it, uncompressed
 //
 // A record is a section, a key and a value. Sections come in the order of their numbers, and the
-// keys of a section in theirs. What can be derived, the indexes, is not in it.
+// keys of a section in theirs. Indexes are derived, and so omitted.
 const (
 	snapshotMagic   = "dgatesnp"
 	backupMagic     = "dgatebak"
 	snapshotVersion = 1
 
 	maxHeader = 64 << 10
-	// maxRecord bounds a record: a whole command of one resource, and some.
+	// maxRecord bounds a record: a maximum-size command for one resource, plus overhead.
 	maxRecord = MaxCommandSize + 1<<20
 )
 
@@ -44,7 +44,7 @@ const (
 	sectionContent  section = 5 // since level 7
 )
 
-// SnapshotHeader says what a snapshot or a backup is of.
+// SnapshotHeader describes a snapshot or a backup.
 type SnapshotHeader struct {
 	// Index and Term are those of the last entry in it.
 	Index, Term uint64
@@ -54,11 +54,11 @@ type SnapshotHeader struct {
 	SealID string
 	// Taken is when a backup was made, UTC. It is zero for a snapshot.
 	Taken time.Time
-	// Level is the [FeatureLevel] that the resources of a backup need. Only [VerifyBackup] tells it.
+	// Level is the [FeatureLevel] that the resources of a backup need. Only [VerifyBackup] sets it.
 	Level int
 }
 
-// Snapshot is the state at one moment. It keeps the database from reusing space: release it soon.
+// Snapshot is a point-in-time view of the state. It keeps the database from reusing space, so release it promptly.
 type Snapshot struct {
 	db     *DB
 	handle *handle
@@ -66,8 +66,8 @@ type Snapshot struct {
 	meta   meta
 }
 
-// BeginSnapshot takes a snapshot, in no time: it is written while changes go on. On a halted node
-// it fails with a *[HaltError], because the log must keep what was not applied.
+// BeginSnapshot takes a snapshot without copying data. It can be written while entries are being applied. On a halted
+// node it fails with a *[HaltError], because the log must retain the unapplied entries.
 func (db *DB) BeginSnapshot() (*Snapshot, error) {
 	if err := db.Halted(); err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (db *DB) beginSnapshot() (*Snapshot, error) {
 	return s, nil
 }
 
-// Snapshot writes a snapshot of the state to w and says what it is of.
+// Snapshot writes a snapshot of the state to w and returns its header.
 func (db *DB) Snapshot(w io.Writer) (SnapshotHeader, error) {
 	s, err := db.BeginSnapshot()
 	if err != nil {
@@ -103,7 +103,7 @@ func (db *DB) Snapshot(w io.Writer) (SnapshotHeader, error) {
 	return s.Header(), s.Write(w)
 }
 
-// Header says what the snapshot is of.
+// Header returns the snapshot's header.
 func (s *Snapshot) Header() SnapshotHeader { return s.meta.header() }
 
 func (m *meta) header() SnapshotHeader {
@@ -119,7 +119,7 @@ func (s *Snapshot) Release() {
 	if s.tx == nil {
 		return
 	}
-	_ = s.tx.Rollback() // of a transaction that only reads: it fails when called twice
+	_ = s.tx.Rollback() // a read-only rollback fails only if repeated
 	s.tx = nil
 	s.db.release(s.handle)
 }
@@ -132,7 +132,7 @@ func (s *Snapshot) Write(w io.Writer) error {
 	return nil
 }
 
-// writeFramed writes what comes before records and after them, and what sections writes between.
+// writeFramed writes the header, the records from sections, and the trailer.
 func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter) error) error {
 	sum := sha256.New()
 	header := append([]byte(magic), snapshotVersion)
@@ -175,7 +175,7 @@ func (s *Snapshot) sections(out *recordWriter) error {
 	return s.history(out)
 }
 
-// history writes it, if there is one.
+// history writes the history sections, if any.
 func (s *Snapshot) history(out *recordWriter) error {
 	if err := s.bucket(out, sectionHistory, bucketHistory); err != nil {
 		return err
@@ -191,7 +191,7 @@ func (s *Snapshot) bucket(out *recordWriter, as section, name []byte) error {
 	return bucket.ForEach(func(k, v []byte) error { return out.record(as, k, v) })
 }
 
-// resources writes those of the kinds that are wanted.
+// resources writes the resources of the wanted kinds.
 func (s *Snapshot) resources(out *recordWriter, wanted func(kind string) bool) error {
 	resources := s.tx.Bucket(bucketResources)
 	return resources.ForEachBucket(func(kind []byte) error {

@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ReadSnapshotHeader reads what a snapshot is of. It does not verify the rest.
+// ReadSnapshotHeader reads a snapshot's header. It does not verify the rest.
 func ReadSnapshotHeader(r io.Reader) (SnapshotHeader, error) {
 	m, _, err := readHeader(bufio.NewReader(r), sha256.New())
 	if err != nil {
@@ -25,7 +25,7 @@ func ReadSnapshotHeader(r io.Reader) (SnapshotHeader, error) {
 	return m.header(), nil
 }
 
-// VerifySnapshot reads a whole snapshot and says whether it is complete and undamaged.
+// VerifySnapshot reads a whole snapshot and checks that it is complete and undamaged.
 func VerifySnapshot(r io.Reader) (SnapshotHeader, error) {
 	m, err := readSnapshot(r, snapshotMagic, func(section, []byte, []byte) error { return nil })
 	if err != nil {
@@ -34,7 +34,6 @@ func VerifySnapshot(r io.Reader) (SnapshotHeader, error) {
 	return m.header(), nil
 }
 
-// byteReader is what the header is read from.
 type byteReader interface {
 	io.Reader
 	io.ByteReader
@@ -65,9 +64,9 @@ func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 	return m, magic, err
 }
 
-// readSnapshot reads a snapshot, or what else has the magic, to its end and calls add for every
-// record. Only when it returns without an error is the snapshot sound. It allocates little more
-// than the largest record, whatever the input says.
+// readSnapshot reads a whole snapshot or backup, depending on magic, and calls add for each record. The input is
+// known to be valid only once it returns without an error. It allocates little more than the largest record, whatever
+// lengths the input declares.
 func readSnapshot(r io.Reader, magic string, add func(s section, key, value []byte) error) (meta, error) {
 	sum := sha256.New()
 	in := bufio.NewReaderSize(r, 64<<10)
@@ -175,8 +174,7 @@ func decodeResource(recordKey, value []byte) (resource.Key, *stored, error) {
 	return key, s, nil
 }
 
-// readMessage reads a length and so many bytes, and hashes both. It allocates as the bytes come,
-// not as the length says.
+// readMessage reads and hashes a length-prefixed message. It allocates as bytes arrive rather than trusting the length.
 func readMessage(r byteReader, sum hash.Hash, limit uint64) ([]byte, error) {
 	size, err := binary.ReadUvarint(r)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// waiters are those who wait for an index to be applied.
+// waiters tracks the goroutines that wait for an index to be applied.
 type waiters struct {
 	mu      sync.Mutex
 	applied uint64
@@ -20,7 +20,7 @@ type waiter struct {
 	ready chan struct{}
 }
 
-// reached wakes those whose index is applied.
+// reached wakes the waiters for all indexes up to index.
 func (w *waiters) reached(index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -33,7 +33,7 @@ func (w *waiters) reached(index uint64) {
 	})
 }
 
-// close wakes everybody.
+// close wakes all waiters.
 func (w *waiters) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,7 +77,8 @@ func (db *DB) Wait(ctx context.Context, index uint64) error {
 	}
 }
 
-// minAnew separates log indexes from versions that began anew, which are at least the microseconds since 1970.
+// minAnew separates log indexes from versions assigned after [Command.Anew], which are at least the Unix time in
+// microseconds.
 const minAnew = 1 << 48
 
 // WaitVersion is like [DB.Wait], but also takes the result of [DB.VersionOf] on any node, even if this one has yet
@@ -92,8 +93,8 @@ func (db *DB) WaitVersion(ctx context.Context, version uint64) error {
 	})
 }
 
-// Until blocks until condition holds. It looks after each change that is applied here, and none is
-// missed, also while condition runs.
+// Until blocks until condition holds. It reevaluates condition after entries are applied, including any applied while
+// condition was running.
 func (db *DB) Until(ctx context.Context, condition func() bool) error {
 	for {
 		next := db.Applied() + 1

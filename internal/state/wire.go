@@ -8,12 +8,12 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The messages of this package are written by hand with protowire: they are small, their
-// encoding must be the same bytes on every node and in every version (which generated code does
-// not promise), and decoding must tell unknown fields instead of keeping them silently.
+// The messages of this package are written by hand with protowire: they are small, their encoding must be the same
+// bytes on every node and in every version (which generated code does not promise), and decoding must detect unknown
+// fields instead of keeping them silently.
 
-// Fields from ignorable on may be unknown and are skipped; unknown ones below mean that a newer
-// version wrote something that matters.
+// Unknown fields numbered ignorable or higher are skipped. An unknown lower field means that a newer version wrote
+// something that cannot be ignored.
 const ignorable protowire.Number = 100
 
 // checksumField is the last field of messages that are stored: a CRC-32C of all bytes before it.
@@ -21,7 +21,7 @@ const checksumField protowire.Number = 15
 
 var errMalformed = errors.New("malformed message")
 
-// unknownError is something that a newer version of the program must have written.
+// unknownError reports data that a newer version must have written.
 type unknownError struct{ what string }
 
 func (e *unknownError) Error() string { return e.what }
@@ -36,7 +36,7 @@ type field struct {
 	data   []byte
 }
 
-// varint checks the wire type of a number.
+// varint returns the value of a varint field, or an error for another wire type.
 func (f field) varint() (uint64, error) {
 	if f.typ != protowire.VarintType {
 		return 0, errMalformed
@@ -44,7 +44,7 @@ func (f field) varint() (uint64, error) {
 	return f.num, nil
 }
 
-// bytes checks the wire type of a string.
+// bytes returns the value of a length-delimited field, or an error for another wire type.
 func (f field) bytes() ([]byte, error) {
 	if f.typ != protowire.BytesType {
 		return nil, errMalformed
@@ -52,7 +52,7 @@ func (f field) bytes() ([]byte, error) {
 	return f.data, nil
 }
 
-// eachField calls read for every field of a message. The data of fields are parts of msg.
+// eachField calls read for every field of a message. Field data aliases msg.
 func eachField(msg []byte, read func(field) error) error {
 	for len(msg) > 0 {
 		number, typ, n := protowire.ConsumeTag(msg)
@@ -86,7 +86,7 @@ func eachField(msg []byte, read func(field) error) error {
 	return nil
 }
 
-// unknownField is the answer to a field that read has no case for.
+// unknownField returns the error for an unrecognized field, or nil if the field is ignorable.
 func unknownField(message string, f field) error {
 	if f.number >= ignorable {
 		return nil
@@ -113,7 +113,7 @@ func appendString[T string | []byte](b []byte, n protowire.Number, v T) []byte {
 // checksumSize is how many bytes [appendChecksum] adds: a tag and a fixed32.
 const checksumSize = 5
 
-// castagnoli is only read; crc32.MakeTable returns the same one every time.
+// checksum returns the CRC-32C of b. crc32.MakeTable returns a shared table, so it is cheap to call.
 func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
 
 func appendChecksum(b []byte) []byte {

@@ -1,11 +1,10 @@
 // Package boltfile verifies the pages of a bbolt file without bbolt.
 //
-// bbolt trusts its files. Opened on a damaged one it can panic, also in goroutines of its own
-// where nobody can recover, or read memory that is not there. [Check] walks the same pages with
-// bounds, so that a damaged file is an error and not the end of the process.
+// bbolt trusts its files. On a damaged one it can read unmapped memory or panic, even in its own goroutines, where
+// the caller cannot recover. [Check] walks the same pages with bounds checks, so that a damaged file is an error
+// rather than a crash.
 //
-// It does not look into keys and values, repairs nothing, and does not lock: the caller makes
-// sure that nobody writes meanwhile.
+// It does not interpret keys or values, repair the file or lock it. The caller must prevent concurrent writes.
 package boltfile
 
 import (
@@ -18,9 +17,9 @@ import (
 	"os"
 )
 
-// Report is what was found in a sound file.
+// Report describes a valid file.
 type Report struct {
-	// Size is that of the file in bytes.
+	// Size is the file size in bytes.
 	Size int64
 	// Used is how many bytes are reachable; the rest is free.
 	Used int64
@@ -59,7 +58,7 @@ type file struct {
 	used     int64
 }
 
-// Check verifies the file at path. One that does not exist or is empty is sound.
+// Check verifies the file at path. A missing or empty file is valid.
 func Check(path string) (Report, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -96,11 +95,11 @@ func check(r io.ReaderAt, size int64) (Report, error) {
 	return Report{Size: size, Used: c.used}, nil
 }
 
-// readMeta picks the newer of the two descriptions at the beginning that are sound.
+// readMeta reads the newer of the valid meta pages.
 func (c *file) readMeta() (root uint64, err error) {
 	var newest uint64
 	found := false
-	// The first page tells the page size; if it is damaged the second one is looked for.
+	// Page 0 holds the page size. In case it is damaged, try page 1 at every possible size.
 	for _, at := range c.metaOffsets() {
 		buf := make([]byte, headerSize+64)
 		if _, err := c.r.ReadAt(buf, at); err != nil {
@@ -125,7 +124,7 @@ func (c *file) readMeta() (root uint64, err error) {
 	return root, nil
 }
 
-// metaOffsets are the places where descriptions can be: page 0, and page 1 for every page size.
+// metaOffsets returns the possible offsets of meta pages: page 0, and page 1 for every page size.
 func (c *file) metaOffsets() []int64 {
 	offsets := []int64{0}
 	for size := int64(512); size <= 1<<20 && size < c.size; size *= 2 {
@@ -282,7 +281,7 @@ func (c *file) bucket(id uint64, value []byte, depth int) error {
 	return c.leaf(p, id, nil, nil, depth+1)
 }
 
-// slice is a part of the page, at pos bytes from its element.
+// slice returns size bytes of the page, starting pos bytes after an element.
 func (p *page) slice(element int, pos, size uint32) ([]byte, error) {
 	start := uint64(element) + uint64(pos)
 	if start+uint64(size) > uint64(len(p.data)) {

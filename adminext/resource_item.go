@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// item are the endpoints of one resource under a path of its own.
+// item holds the endpoints that address one resource by its path.
 var item = methods{
 	http.MethodGet:    {run: getItem, need: reads},
 	http.MethodPut:    {run: putItem, need: writes},
@@ -48,7 +48,7 @@ func deleteItem(c *call) (*reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
-// decodeItem reads the body as the resource of the path. That of a document is its data.
+// decodeItem decodes the body as the resource at the request's path. For a document, the body is its data.
 func (c *call) decodeItem() (resource.Object, error) {
 	if c.kind.Scope == resource.InCollection {
 		return c.decodeData(c.kind.KeyOf(c.key...))
@@ -60,7 +60,7 @@ func (c *call) decodeItem() (resource.Object, error) {
 	return obj, c.adopt(obj)
 }
 
-// adopt gives an object the key of the path. What the body says about it must agree.
+// adopt sets an object's key from the path. Key fields in the body must match it.
 func (c *call) adopt(obj resource.Object) error {
 	var errs []error
 	for i, value := range c.kind.KeyValues(obj.Key()) {

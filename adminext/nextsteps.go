@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// much is how many entries a member may be behind before somebody should look.
-const much = 1000
+// lagWarning is how many log entries a member may lag before the status reports it.
+const lagWarning = 1000
 
 // shownServices is how many problems of services are suggested as next steps.
 const shownServices = 10
 
-// next says what somebody who looks at the status should do, what matters most first.
-func next(s Status) []string {
+// nextSteps returns suggested actions for the operator, most important first.
+func nextSteps(s Status) []string {
 	todo := []string{}
 	add := func(format string, args ...any) { todo = append(todo, fmt.Sprintf(format, args...)) }
 	switch {
@@ -24,7 +24,7 @@ func next(s Status) []string {
 	case s.Joining != "":
 		add("%s", s.Joining)
 	case moved(s) != "":
-		todo = append(todo, nextOfTwo(s)...)
+		todo = append(todo, splitBrainSteps(s)...)
 	}
 	if s.Diverged != "" {
 		add("this node has diverged from the leader and is resynchronizing: %s; please report it as a bug, with the logs of both", s.Diverged)
@@ -51,17 +51,17 @@ func next(s Status) []string {
 		add("%s", warning)
 	}
 	if len(todo) > 0 && (s.Superseded || s.Removed || s.Joining != "") {
-		return todo // what it knows of the others is old
+		return todo // its view of the other members is stale
 	}
-	todo = append(append(todo, nextOfCluster(s)...), s.Services[:min(len(s.Services), shownServices)]...)
+	todo = append(append(todo, memberSteps(s)...), s.Services[:min(len(s.Services), shownServices)]...)
 	if more := len(s.Services) - shownServices; more > 0 {
 		add("services have %d more problems: see the field services", more)
 	}
 	return todo
 }
 
-// nextOfCluster is what there is to do about the members.
-func nextOfCluster(s Status) []string {
+// memberSteps returns the suggested actions that concern members.
+func memberSteps(s Status) []string {
 	todo := []string{}
 	add := func(format string, args ...any) { todo = append(todo, fmt.Sprintf(format, args...)) }
 	voters, reachable, waiting := 0, 0, 0
@@ -73,14 +73,14 @@ func nextOfCluster(s Status) []string {
 				reachable++
 			}
 		}
-		if m.Role == "nonvoter" { // also a spare, which gets a vote when there is a place
+		if m.Role == "nonvoter" { // also a spare, which is promoted when a voter slot opens
 			waiting++
 		}
 		if m.Version != "" {
 			versions[m.Version] = true
 		}
 	}
-	todo = append(todo, nextOfApart(s)...)
+	todo = append(todo, incompatibleSteps(s)...)
 	if s.Leader == "" && voters > 0 && moved(s) == "" && !anyApart(s) {
 		if quorum := voters/2 + 1; reachable < quorum {
 			add("no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes", reachable, voters, quorum)
@@ -89,11 +89,11 @@ func nextOfCluster(s Status) []string {
 		}
 	}
 	for _, m := range s.Members {
-		name := called(m)
+		name := displayName(m)
 		switch {
 		case m.ClusterID != "", m.Apart != "":
-			continue // said already
-		case !m.Self && !m.Reachable && s.Leader == "": // nobody can be removed
+			continue // already reported
+		case !m.Self && !m.Reachable && s.Leader == "": // removal needs a leader
 			add("%s does not respond", name)
 			continue
 		case !m.Self && !m.Reachable:
@@ -102,7 +102,7 @@ func nextOfCluster(s Status) []string {
 		case strings.HasPrefix(m.Problem, "spare: "): // nothing to do
 		case m.Problem != "":
 			add("%s: %s", name, m.Problem)
-		case m.Lag > much:
+		case m.Lag > lagWarning:
 			add("%s is %d entries behind: check its disk and network speed", name, m.Lag)
 		}
 		if !m.Self && m.Storage != "" && m.Storage != storageOK {
@@ -123,7 +123,7 @@ func nextOfCluster(s Status) []string {
 	return todo
 }
 
-// addressOf is where a new node finds the cluster.
+// addressOf returns the address for a new node to join.
 func addressOf(s Status) string {
 	for _, m := range s.Members {
 		if m.Self && m.Address != "" {
@@ -133,8 +133,8 @@ func addressOf(s Status) string {
 	return "<address of this node>"
 }
 
-// called is what people know a member by.
-func called(m Member) string {
+// displayName returns a member's name or ID, with its address.
+func displayName(m Member) string {
 	text := cmp.Or(m.Name, m.ID)
 	if m.Address != "" {
 		text += " (" + m.Address + ")"
@@ -142,5 +142,5 @@ func called(m Member) string {
 	return text
 }
 
-// storageOK is the state of storage that works.
+// storageOK is the status of healthy storage.
 const storageOK = "ok"

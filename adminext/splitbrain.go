@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// nextOfTwo is what there is to do when the cluster was recovered without some of its members, and
-// there are two now. Nobody but people can tell which one is the right one.
-func nextOfTwo(s Status) []string {
+// splitBrainSteps returns advice for when a recovery without some members has left two clusters. Only an operator can
+// decide which to keep.
+func splitBrainSteps(s Status) []string {
 	why := fmt.Sprintf("another cluster was recovered: %s; this node is in cluster %s", moved(s), s.ClusterID)
 	if s.Leader == "" {
 		why += ", which has no leader"
@@ -22,15 +22,15 @@ func nextOfTwo(s Status) []string {
 	for _, m := range s.Members {
 		if m.ClusterID != "" && s.Leader != "" {
 			todo = append(todo, fmt.Sprintf("to keep THIS cluster: stop Caddy on %s, run dgate-cli cluster remove %s here, then restart that node with an empty data_dir and join %s; data that only it has will be lost",
-				called(m), m.ID, addressOf(s)))
+				displayName(m), m.ID, addressOf(s)))
 		}
 	}
 	return todo
 }
 
-// nextOfApart is what there is to do about members that are there, but do not count. They are not
-// lost: what would be right for lost ones destroys the cluster.
-func nextOfApart(s Status) []string {
+// incompatibleSteps returns advice for members that are running but incompatible. The advice for lost members would
+// destroy the cluster here.
+func incompatibleSteps(s Status) []string {
 	others := 0
 	var found []Member
 	for _, m := range s.Members {
@@ -56,7 +56,7 @@ func nextOfApart(s Status) []string {
 	}
 	todo := []string{}
 	for _, m := range found {
-		todo = append(todo, fmt.Sprintf("%s is running but incompatible: %s; %s", called(m), m.Apart, kept))
+		todo = append(todo, fmt.Sprintf("%s is running but incompatible: %s; %s", displayName(m), m.Apart, kept))
 	}
 	if len(todo) == 0 && s.Apart != "" {
 		todo = append(todo, s.Apart)
@@ -64,12 +64,12 @@ func nextOfApart(s Status) []string {
 	return todo
 }
 
-// anyApart tells whether members are missing that are there.
+// anyApart reports whether this node or any member is running but incompatible.
 func anyApart(s Status) bool {
 	return s.Apart != "" || slices.ContainsFunc(s.Members, func(m Member) bool { return m.Apart != "" })
 }
 
-// sameNames says which names stand for several members.
+// sameNames returns advice for each name that several members share.
 func sameNames(s Status) []string {
 	ids := map[string][]string{}
 	var names []string
@@ -88,10 +88,10 @@ func sameNames(s Status) []string {
 	return todo
 }
 
-// moved are the ids of the clusters that other members are in by now.
+// moved lists the IDs of the other clusters that members now belong to.
 func moved(s Status) string { return ofMoved(s, ", ", func(m Member) string { return m.ClusterID }) }
 
-// movedTo is where those members are.
+// movedTo lists the addresses of those members.
 func movedTo(s Status) string { return ofMoved(s, " ", func(m Member) string { return m.Address }) }
 
 func ofMoved(s Status, between string, what func(Member) string) string {
