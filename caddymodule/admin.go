@@ -55,7 +55,7 @@ func (a *App) Writer() *change.Writer {
 // Barrier implements [adminext.App].
 func (a *App) Barrier(ctx context.Context) error { return a.node.Store.Barrier(ctx) }
 
-// Ready implements [adminext.App]. A node without a leader routes as before, and says so.
+// Ready implements [adminext.App]. A node without a leader keeps routing requests, but reports an error.
 func (a *App) Ready(context.Context) error {
 	status := a.node.Store.Status()
 	switch {
@@ -154,7 +154,7 @@ func (a *App) Tail() *tail.Hub { return a.node.Gateway.Tail }
 // Candidate implements [adminext.App].
 func (a *App) Candidate() *candidate.Report { return a.node.Candidate() }
 
-// CandidateReport reports how a candidate does on all nodes; nil if this node does not have it.
+// CandidateReport returns a candidate's results across all nodes, or nil if this node does not have it.
 func (a *App) CandidateReport(id string) *candidate.Report { return a.node.CandidateReport(id) }
 
 // Snapshot implements [adminext.App].
@@ -174,7 +174,7 @@ func (a *App) Metrics() prometheus.Gatherer { return a.node.Metrics() }
 // Logger implements [adminext.App].
 func (a *App) Logger() *zap.Logger { return a.logger.Named("admin") }
 
-// Version implements [adminext.App]: that of the plugin in this build of Caddy.
+// Version implements [adminext.App]. It returns the version of the plugin in this build of Caddy.
 func (a *App) Version() string { return version.Get().Version }
 
 // Stats implements [adminext.StatsReporter].

@@ -1,5 +1,5 @@
-// Package caddymodule is everything of DGate that is Caddy configuration: the app, its global
-// option block, and the command. The work is done by the packages that it imports.
+// Package caddymodule integrates DGate with Caddy's configuration: the app, its global option block, and the command.
+// The packages that it imports do the work.
 package caddymodule
 
 import (
@@ -110,20 +110,20 @@ type App struct {
 	logger   *zap.Logger
 	stores   bool // whether the store is opened at start
 	key      node.Key
-	acquired bool // whether Cleanup has a node to give back
+	acquired bool // whether Cleanup must release the node
 	node     *node.Node
-	config   *node.Config // what the node is to run with
+	config   *node.Config // applied to the node by Start
 	proxy    *handlers.Proxy
 	policies *handlers.Policies
 	headers  handlers.GlobalHeaders
 	tags     []string               // Tags, expanded
-	keks     []*keyring.KEK         // of EncryptionKey, and of the secrets of the cluster
-	cluster  *raftstorage.Cluster   // as Cluster says; nil for a node on its own
-	allowed  []resource.HostPattern // of AllowedDomains
-	objects  manifest.Resources     // of the resource files
+	keks     []*keyring.KEK         // from EncryptionKey and the cluster secrets
+	cluster  *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
+	allowed  []resource.HostPattern // parsed from AllowedDomains
+	objects  manifest.Resources     // read from the resource files
 
 	background sync.WaitGroup
-	stop       context.CancelFunc // ends what runs in the background; nil if nothing does
+	stop       context.CancelFunc // cancels the background work; nil if there is none
 }
 
 // The values of App.Storage.
@@ -137,16 +137,16 @@ func (*App) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "dgate", New: func() caddy.Module { return new(App) }}
 }
 
-// UnmarshalJSON implements [json.Unmarshaler]. It is not called for an app that only exists because
-// a handler has asked for it, which is how such an app is told.
+// UnmarshalJSON implements [json.Unmarshaler]. Caddy does not call it for an app that is loaded only because a
+// handler needs it, which distinguishes such an app from a configured one.
 func (a *App) UnmarshalJSON(data []byte) error {
 	type fields App // without this method
 	a.stores = true
 	return resource.StrictJSON(data, (*fields)(a))
 }
 
-// Provision implements [caddy.Provisioner]. It opens nothing: `caddy validate` provisions too,
-// also beside a running server.
+// Provision implements [caddy.Provisioner]. It opens nothing, because `caddy validate` also provisions, possibly
+// while a server is running.
 func (a *App) Provision(ctx caddy.Context) (err error) {
 	a.ctx, a.logger = ctx, ctx.Logger()
 	if err := errors.Join(private.Check(), a.Limits.check(), certs.Check(a.Certificates), checkEnv(a.Env), checkResolvers(a.Resolvers), handlers.Directives(a.Directives).Check()); err != nil {
@@ -207,7 +207,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	return a.tryResources()
 }
 
-// storeKey says where the store is that the configuration asks for.
+// storeKey returns the location of the configured store.
 func (a *App) storeKey() (node.Key, error) {
 	switch a.Storage {
 	case "", persistent:
@@ -218,7 +218,7 @@ func (a *App) storeKey() (node.Key, error) {
 	return node.Key{}, fmt.Errorf("storage must be %s or %s, not %q", persistent, memory, a.Storage)
 }
 
-// settings are what the node is to run with.
+// settings returns the node settings for this configuration.
 func (a *App) settings() node.Settings {
 	s := node.Settings{
 		Logger: a.logger, KEKs: a.keks, Certificates: a.Certificates, Cluster: a.cluster, Purge: a.policies.Purge,
@@ -243,7 +243,7 @@ func (a *App) RequireStore() error {
 	return err
 }
 
-// Start implements [caddy.App]. When it returns, what was stored before is being served.
+// Start implements [caddy.App]. When it returns, the previously stored resources are being served.
 func (a *App) Start() error {
 	gcBallast()
 	if _, err := adminguard.Addresses(a.ctx); err != nil {
@@ -276,8 +276,8 @@ func (a *App) Stop() error {
 	return nil
 }
 
-// Cleanup implements [caddy.CleanerUpper]. Requests that are still running keep what they use: the
-// node stays where it is, closed if no other configuration has it.
+// Cleanup implements [caddy.CleanerUpper]. In-flight requests may still use the node, so the app keeps its reference;
+// the node is closed if no other configuration uses it.
 func (a *App) Cleanup() error {
 	if a.proxy != nil {
 		a.proxy.Close()

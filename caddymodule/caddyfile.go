@@ -15,7 +15,7 @@ import (
 
 func init() { httpcaddyfile.RegisterGlobalOption("dgate", parseApp) }
 
-// parseApp reads the global option. A second block adds to the first.
+// parseApp parses the global option. A second block is merged into the first.
 func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	a := new(App)
 	if before, ok := existing.(httpcaddyfile.App); ok {
@@ -30,7 +30,7 @@ func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	return httpcaddyfile.App{Name: "dgate", Value: caddyconfig.JSON(a, nil)}, nil
 }
 
-// addsUp are the options that a block may have more than once.
+// addsUp lists the options that may be repeated in a block.
 var addsUp = []string{"allowed_domains", "resources", "global_headers", "tags", "env", "resolvers", "directives"}
 
 // UnmarshalCaddyfile sets up the app from Caddyfile tokens. Syntax:
@@ -142,7 +142,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// list takes one or more arguments, with or without commas between them.
+// list calls take for each of one or more arguments, which may be separated by commas.
 func list(d *caddyfile.Dispenser, take func(string)) error {
 	args, err := handlers.List(d)
 	for _, arg := range args {

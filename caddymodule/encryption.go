@@ -11,8 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
-// parseKEKs reads the option encryption_key. Errors name the variable that is empty, and not what
-// is in it.
+// parseKEKs parses the encryption_key option. Errors name an empty variable, but never include a value.
 func parseKEKs(texts []string) ([]*keyring.KEK, error) {
 	repl := caddy.NewReplacer()
 	keks := make([]*keyring.KEK, len(texts))
@@ -28,7 +27,7 @@ func parseKEKs(texts []string) ([]*keyring.KEK, error) {
 	return keks, nil
 }
 
-// provisionCluster reads the option cluster, and adds the keys that follow from it.
+// provisionCluster resolves the cluster option and adds the keys derived from its secrets.
 func (a *App) provisionCluster() (err error) {
 	if a.cluster, err = cluster.Resolve(a.Cluster, a.Version()); err != nil || a.cluster == nil {
 		return err

@@ -11,18 +11,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// parseHosts reads the option allowed_domains. Errors name every pattern that is none, and
-// placeholders that expand to nothing.
+// parseHosts parses the allowed_domains option. The error names every invalid pattern and empty placeholder.
 func parseHosts(texts []string) ([]resource.HostPattern, error) {
 	repl := caddy.NewReplacer()
 	var patterns []resource.HostPattern
 	var errs []error
 	for _, text := range texts {
-		// A regular expression may have braces that are no placeholder.
+		// A regular expression may contain braces that are not placeholders.
 		expanded, err := repl.ReplaceOrErr(text, true, false)
 		names := []string{expanded}
 		if err == nil && !strings.HasPrefix(expanded, "/") {
-			names = resource.SplitList(strings.Trim(expanded, ", ")) // of a variable, say
+			names = resource.SplitList(strings.Trim(expanded, ", ")) // a placeholder may expand to a list
 		}
 		for _, name := range names {
 			var pattern resource.HostPattern

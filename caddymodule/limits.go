@@ -23,7 +23,7 @@ type Limits struct {
 	Fetch string `json:"fetch,omitempty"`
 }
 
-// check reports every limit that makes no sense.
+// check reports all invalid limits.
 func (l *Limits) check() error {
 	if l == nil {
 		return nil
@@ -35,7 +35,7 @@ func (l *Limits) check() error {
 	return err
 }
 
-// js are the limits as the engine has them.
+// js converts the limits for the script engine.
 func (l *Limits) js() js.Limits {
 	if l == nil {
 		return js.Limits{}
@@ -43,7 +43,7 @@ func (l *Limits) js() js.Limits {
 	return l.Over(js.Limits{})
 }
 
-// unmarshalLimits reads the block of the option limits.
+// unmarshalLimits parses the limits block.
 func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 	l := new(Limits)
 	err := handlers.EachLimit(d, func(name, value string) (known bool, err error) {

@@ -7,13 +7,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/storage"
 )
 
-// What is configured beside and below the app, and is in packages of its own.
+// Aliases for the options and modules that are defined in subpackages.
 type (
-	// Certificates is the option certificates.
+	// Certificates is the certificates option.
 	Certificates = certs.Certificates
-	// Cluster is the option cluster.
+	// Cluster is the cluster option.
 	Cluster = cluster.Cluster
-	// ClusterTLS is its option tls.
+	// ClusterTLS is the tls option of a cluster.
 	ClusterTLS = cluster.TLS
 	// Manager is the module tls.get_certificate.dgate.
 	Manager = certs.Manager

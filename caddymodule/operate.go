@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// operations are what the admin API can do with the cluster. Most of it is the node's.
+// operations implements the admin API's cluster operations, mostly by delegating to the Raft node.
 type operations struct {
 	*raftstorage.Node
 	app *App
@@ -22,7 +22,7 @@ type operations struct {
 // Operations implements [adminext.App].
 func (a *App) Operations() adminext.Cluster { return operations{a.node.Store, a} }
 
-// Members implements [adminext.Cluster]. A node always knows itself.
+// Members implements [adminext.Cluster]. The list always includes this node.
 func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	found, err := o.Node.Members(ctx)
 	if err != nil {
@@ -50,7 +50,7 @@ const noSecret = "this node has no cluster secret, so no node can join it; gener
 	"--new, set it in Caddy's environment, add these lines at the top of the Caddyfile, and reload: " +
 	"{\n\tdgate {\n\t\tcluster {\n\t\t\tsecret {env.DGATE_CLUSTER_SECRET}\n\t\t}\n\t}\n}"
 
-// self is this node as a member.
+// self describes this node as a member.
 func (o operations) self(problem string) adminext.Member {
 	s := o.Status()
 	m := adminext.Member{
@@ -64,7 +64,7 @@ func (o operations) self(problem string) adminext.Member {
 		m.Role = string(raftstorage.NonVoter)
 	}
 	if o.app.cluster == nil {
-		m.Problem = "" // it is alone, as it shall be
+		m.Problem = "" // standalone, as configured
 	}
 	return m
 }
@@ -90,7 +90,7 @@ func (o operations) Token(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, m := range members { // this node first, which is certainly there
+	for _, m := range members { // this node first, since it is known to be up
 		if m.Self && m.Address != "" {
 			token.Addresses = append(token.Addresses, m.Address)
 		}

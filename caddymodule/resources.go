@@ -21,8 +21,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// readResources reads the resource files. Wildcards that no file has are only warned about, since
-// an empty directory may be meant.
+// readResources reads the resource files. A wildcard without matches is only a warning, since an empty directory may
+// be intended.
 func (a *App) readResources() (manifest.Resources, error) {
 	patterns, err := expand("resources", a.Resources)
 	if err != nil {
@@ -49,8 +49,8 @@ func (a *App) readResources() (manifest.Resources, error) {
 	return files.Resources, nil
 }
 
-// digestResources is what resources_digest is for patterns, with the placeholders that this process
-// can expand. It is empty if it cannot expand them all.
+// digestResources computes resources_digest for patterns. It returns "" if this process cannot expand all their
+// placeholders.
 func digestResources(patterns []string) string {
 	patterns, err := expand("resources", patterns)
 	if err != nil {
@@ -73,8 +73,8 @@ func expand(option string, values []string) ([]string, error) {
 	return expanded, nil
 }
 
-// store loads the resource files. If the store cannot take them now, for want of a leader or of space, what was
-// stored before is served, and it is tried again in the background.
+// store loads the resource files. If the store has no leader or no space, the previously stored resources are served
+// and loading is retried in the background.
 func (a *App) store(ctx context.Context) error {
 	restore, mode := a.lastRestore(), change.Edited
 	if a.node.Running() {
@@ -198,7 +198,7 @@ func (a *App) logSkipped(skipped []change.Listed) {
 	}
 }
 
-// warn logs what is hardly meant in resource files.
+// warn logs warnings about the resource files, with their positions.
 func (a *App) warn(warnings []string) {
 	places := a.objects.Places()
 	for _, warning := range warnings {
@@ -206,7 +206,7 @@ func (a *App) warn(warnings []string) {
 	}
 }
 
-// changesTo are what resource files ask for.
+// changesTo returns the changes that store the resources.
 func changesTo(resources manifest.Resources) []change.Change {
 	changes := make([]change.Change, len(resources))
 	for i, res := range resources {
@@ -215,7 +215,7 @@ func changesTo(resources manifest.Resources) []change.Change {
 	return changes
 }
 
-// refused says where in the resource files a mistake is.
+// refused adds the position in the resource files to an error.
 func (a *App) refused(err error) error {
 	return fmt.Errorf("resources: %w", a.objects.Locate(err))
 }

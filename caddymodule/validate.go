@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// tryResources finds what a start would refuse of the resource files, for a configuration that is never
-// started. What only a store can have that was used before is warned about.
+// tryResources reports the errors that the resource files would cause at startup, for a configuration that is only
+// validated. References that only an existing store could satisfy produce warnings.
 func (a *App) tryResources() error {
 	if len(a.objects) == 0 {
 		return nil
@@ -27,8 +27,8 @@ func (a *App) tryResources() error {
 	return nil
 }
 
-// TryResources tells what storing resources would warn about, or refuse, if there were no others but the values of
-// secrets that they keep. They are split into batches as by dgate-cli apply, and the first batch with errors is the last.
+// TryResources returns the warnings and errors from applying resources to a store that is empty except for the secret
+// values they keep. It batches them like dgate-cli apply, and stops after the first batch with errors.
 func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error) {
 	objs := make([]resource.Object, len(resources))
 	for i, res := range resources {
@@ -69,8 +69,7 @@ func (a *App) offline(ctx context.Context) (*offline.Gateway, error) {
 	return offline.New(offline.Within(ctx, a.ctx), offline.Options{Settings: a.settings(), Directives: a.Directives, Logger: a.logger})
 }
 
-// try plans changes in a store that is in memory and thrown away: that of the node may be in use, and is
-// not opened.
+// try plans changes against a temporary in-memory store. The node's store may be in use, and is not opened.
 func (a *App) try(ctx context.Context, changes []change.Change) (warnings []string, err error) {
 	g, err := a.offline(ctx)
 	if err != nil {
@@ -80,8 +79,8 @@ func (a *App) try(ctx context.Context, changes []change.Change) (warnings []stri
 	return plan.Warnings, errors.Join(err, g.Close())
 }
 
-// complete are the changes that the resource files ask for, without those that refer to what only a
-// store can have that was used before.
+// complete returns the changes for the resource files, omitting those with references that only an existing store
+// could satisfy.
 func (a *App) complete() []change.Change {
 	if joins := a.cluster != nil && len(a.cluster.Join) > 0; !joins && !a.key.Used() {
 		return changesTo(a.objects)

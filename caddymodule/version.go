@@ -6,8 +6,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
 
-// With it, `caddy version` tells both versions, that of Caddy first as ever. Caddy puts what is set here
-// before its own text, and uses it for nothing else when it knows its version.
+// Make `caddy version` print both versions, with Caddy's first as usual. Caddy prepends CustomVersion to its own
+// output, and uses it for nothing else when it knows its version.
 func init() {
 	simple, _ := caddy.Version()
 	if caddy.CustomVersion == "" && simple != "unknown" {

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// words takes one or more words, between spaces or commas, which check must not refuse. A regular
-// expression between slashes is one word.
+// words parses one or more values separated by spaces or commas, and validates them with check. A regular expression
+// between slashes is one value.
 func words(d *caddyfile.Dispenser, to *[]string, check func([]string) error) error {
 	args, err := handlers.List(d)
 	if err != nil {
@@ -36,7 +36,7 @@ func words(d *caddyfile.Dispenser, to *[]string, check func([]string) error) err
 	return nil
 }
 
-// checkTags refuses tags that a list in a header could not have.
+// checkTags rejects tags that are not valid in a comma-separated header.
 func checkTags(tags []string) error {
 	var errs []error
 	for _, tag := range tags {
@@ -47,7 +47,7 @@ func checkTags(tags []string) error {
 	return errors.Join(errs...)
 }
 
-// checkEnv refuses what cannot be the name of an environment variable.
+// checkEnv rejects invalid environment variable names.
 func checkEnv(names []string) error {
 	var errs []error
 	for _, name := range names {
@@ -58,8 +58,7 @@ func checkEnv(names []string) error {
 	return errors.Join(errs...)
 }
 
-// unmarshalGlobalHeaders reads the block of the option global_headers. A name that is there again
-// adds a value.
+// unmarshalGlobalHeaders parses the global_headers block. Repeating a name adds a value.
 func (a *App) unmarshalGlobalHeaders(d *caddyfile.Dispenser) error {
 	if d.NextArg() {
 		return d.ArgErr()
@@ -81,7 +80,7 @@ func (a *App) unmarshalGlobalHeaders(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// checkResolvers rejects what is not the address of a DNS server.
+// checkResolvers rejects invalid DNS server addresses.
 func checkResolvers(addresses []string) error {
 	var errs []error
 	for _, address := range addresses {

@@ -1,4 +1,4 @@
-// Package adminguard finds out where Caddy's admin endpoints listen, and keeps scripts and services from
+// Package adminguard finds the addresses of Caddy's admin endpoints and blocks scripts and services from reaching
 // them.
 package adminguard
 
@@ -19,9 +19,9 @@ import (
 
 func init() { caddy.RegisterModule(new(Guard)) }
 
-// Guard is part of every admin endpoint that Caddy opens, and notes where it listens before it
-// does: scripts and services must never reach it. It is told of those too whose configuration fails
-// afterwards, which Caddy leaves where they are. It answers nothing.
+// Guard is loaded into every admin endpoint that Caddy opens, and records the endpoint's address before it listens:
+// scripts and services must never reach it. That includes the endpoints of configurations that fail to load later,
+// which Caddy leaves open. It has no routes.
 type Guard struct{}
 
 // CaddyModule implements [caddy.Module].
@@ -38,11 +38,11 @@ func (*Guard) Provision(ctx caddy.Context) error {
 	if node.Forbid(addrs) {
 		return err
 	}
-	return nil // an app that is about to start says it; without one it does not matter
+	return nil // an app that is about to start reports the error; without one it does not matter
 }
 
-// Addresses are where Caddy's admin endpoints listen under the configuration of ctx. If that
-// cannot be told, it is an error: they could not be protected.
+// Addresses returns the addresses of Caddy's admin endpoints in the configuration of ctx. It returns an error if they
+// cannot be determined, since they could then not be protected.
 func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	if err := private.Check(); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	return all, nil
 }
 
-// listensAt gives the addresses that a listener is reached at. A socket file has none.
+// listensAt returns the addresses at which a listener is reachable. A Unix socket has none.
 func listensAt(ctx context.Context, listen, otherwise string) ([]netip.AddrPort, error) {
 	listen, err := caddy.NewReplacer().ReplaceOrErr(listen, true, true)
 	if err != nil {
@@ -85,7 +85,7 @@ func listensAt(ctx context.Context, listen, otherwise string) ([]netip.AddrPort,
 	return resolve(ctx, addr.Host, uint16(addr.StartPort)) //nolint:gosec // a port
 }
 
-// inherited gives the address of a socket that this process was started with.
+// inherited returns the address of a socket that this process inherited as a file descriptor.
 func inherited(ctx context.Context, addr caddy.NetworkAddress) ([]netip.AddrPort, error) {
 	l, err := addr.Listen(ctx, 0, net.ListenConfig{}) // a copy
 	if err != nil {
@@ -95,17 +95,17 @@ func inherited(ctx context.Context, addr caddy.NetworkAddress) ([]netip.AddrPort
 	if !ok {
 		return nil, fmt.Errorf("%s is a %T", addr, l)
 	}
-	defer ln.Close() //nolint:errcheck // nobody uses it
+	defer ln.Close() //nolint:errcheck // only its address is used
 	if at, ok := ln.Addr().(*net.TCPAddr); ok {
 		return []netip.AddrPort{at.AddrPort()}, nil
 	}
 	return nil, nil
 }
 
-// resolve lists the addresses that a listener on host is reached at.
+// resolve returns the addresses at which a listener on host is reachable.
 func resolve(ctx context.Context, host string, port uint16) ([]netip.AddrPort, error) {
 	host = cmp.Or(host, "0.0.0.0")
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // which takes IP addresses, too
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // this also accepts IP addresses
 	if err != nil {
 		return nil, err
 	}

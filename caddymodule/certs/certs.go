@@ -1,10 +1,9 @@
-// Package certs has what Caddy's TLS asks about the certificates of domains: the modules
-// `tls.permission.dgate` and `tls.get_certificate.dgate`, and the [Keeper] of a node behind them, which
-// outlives reloads. It follows what becomes of certificates by the events of Caddy, obtains those that
-// are wanted in advance, and warns of those that end.
+// Package certs provides certificates for domains to Caddy's TLS app. It contains the modules `tls.permission.dgate`
+// and `tls.get_certificate.dgate`, and the node's [Keeper] behind them, which outlives reloads. The keeper tracks
+// issuance through Caddy's events, prefetches certificates, and warns about expiring ones.
 //
-// Which name a domain allows a certificate for, and which one it brings, is in package domaintls below,
-// which does not know Caddy.
+// Package domaintls, which does not depend on Caddy, decides which names may get a certificate and which custom
+// certificate a name is served with.
 package certs
 
 import (
@@ -29,15 +28,15 @@ import (
 
 // App is the part of the dgate app that the TLS modules need.
 type App interface {
-	// Certs knows the certificates of domains.
+	// Certs returns the node's certificate keeper.
 	Certs() *Keeper
-	// RequireStore says, while the configuration is provisioned, that the store is needed.
+	// RequireStore declares, during provisioning, that the store must be opened.
 	RequireStore() error
 	// Wait blocks until the stored domains are known, or ctx is done.
 	Wait(ctx context.Context) error
 }
 
-// appOf is the app, which a TLS module needs to have its store opened.
+// appOf returns the dgate app and makes it open its store, which the TLS modules need.
 func appOf(ctx caddy.Context) (App, error) {
 	app, err := ctx.App("dgate")
 	if err != nil {
@@ -46,10 +45,10 @@ func appOf(ctx caddy.Context) (App, error) {
 	return app.(App), app.(App).RequireStore()
 }
 
-// waitTimeout is how long a handshake that comes before the store is open is made to wait.
+// waitTimeout is how long a handshake waits for the store to open.
 const waitTimeout = 10 * time.Second
 
-// waitFor waits until the stored domains are known. The error is about a name.
+// waitFor waits until the stored domains are loaded. name is used only in the error.
 func waitFor(ctx context.Context, app App, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
@@ -59,17 +58,17 @@ func waitFor(ctx context.Context, app App, name string) error {
 	return nil
 }
 
-// Node is what a [Keeper] needs of the node that it belongs to.
+// Node holds a [Keeper]'s dependencies on its node.
 type Node struct {
-	// Store has work done by one node of a cluster.
+	// Store coordinates work that only one node of a cluster should do.
 	Store Store
 	// Keys decrypts the private keys of domains.
 	Keys domaintls.Opener
-	// Storage is the certificate storage that needs a leader.
+	// Storage is the replicated certificate storage, which needs a leader.
 	Storage certmagic.Storage
-	// Config is the newest configuration that has started, or nil.
+	// Config returns the newest started configuration, or nil.
 	Config func() *Config
-	// Logger is that of the configuration that runs.
+	// Logger returns the logger of the running configuration.
 	Logger func() *zap.Logger
 }
 
@@ -81,22 +80,22 @@ type Store interface {
 	DB() *state.DB
 }
 
-// Keeper is what a node knows and does about the certificates of domains.
+// Keeper tracks and manages the certificates of domains on one node.
 type Keeper struct {
 	*domaintls.Directory
 	node     Node
 	limiter  *domaintls.Limiter
 	log      *domaintls.Log
 	warnings warnings
-	waiting  sync.Map // of the contexts of handshakes to the names that they wait for a certificate of: see attend
+	waiting  sync.Map // handshake context to the name that it is waiting for; see attend
 
 	work     sync.WaitGroup
-	watching chan struct{} // has a value when there is another configuration, for watch
+	watching chan struct{} // signals a new configuration to watch
 	fetching chan struct{} // likewise, for prefetch
-	moved    chan struct{} // has a value when domains have changed
+	moved    chan struct{} // signals changed domains
 }
 
-// New makes the keeper of a node. It does nothing by itself before Start.
+// New returns the keeper of a node. It does no background work until Start is called.
 func New(node Node) *Keeper {
 	return &Keeper{
 		Directory: domaintls.New(node.Keys), node: node, limiter: domaintls.NewLimiter(), log: domaintls.NewLog(),
@@ -104,19 +103,19 @@ func New(node Node) *Keeper {
 	}
 }
 
-// Start begins the work that nobody asks for, until ctx is done. Wait must be called then.
+// Start runs the background work until ctx is done. The caller must then call Wait.
 func (k *Keeper) Start(ctx context.Context) {
 	k.work.Go(func() { k.watch(ctx) })
 	k.work.Go(func() { k.prefetch(ctx) })
 }
 
-// Wait returns when what Start has begun has ended.
+// Wait blocks until the goroutines of Start have returned.
 func (k *Keeper) Wait() { k.work.Wait() }
 
-// Configure takes the limits of a configuration over.
+// Configure applies the issuance limits of a configuration.
 func (k *Keeper) Configure(c *Certificates) { k.limiter.Configure(c.limits()) }
 
-// Wake has everything looked at again, because another configuration goes on.
+// Wake rechecks all certificates after the active configuration has changed.
 func (k *Keeper) Wake() {
 	k.log.Reconsider()
 	k.takeOver()
@@ -124,7 +123,7 @@ func (k *Keeper) Wake() {
 	wake(k.fetching)
 }
 
-// wake puts a value into a channel that has room for one.
+// wake signals a channel of capacity 1 without blocking.
 func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -144,16 +143,16 @@ func (k *Keeper) Misdirected(host string) bool {
 	return k.Directory.Misdirected(host) && !k.node.Config().serves(host)
 }
 
-// warnings bound how often a limit is warned of in the log.
+// warnings throttles log warnings about issuance limits.
 type warnings struct {
 	mu   sync.Mutex
 	last map[domaintls.Refusal]time.Time
 }
 
-// warningPause is how long nothing more is said about a limit.
+// warningPause is the minimum interval between warnings about one limit.
 const warningPause = time.Minute
 
-// first tells whether nothing was said about a limit for a while.
+// first reports whether a warning about limit is due, and if so records it.
 func (w *warnings) first(limit domaintls.Refusal, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -167,14 +166,14 @@ func (w *warnings) first(limit domaintls.Refusal, now time.Time) bool {
 	return true
 }
 
-// storedCertificate tells whether there is a certificate for a name in storage, from any issuer.
+// storedCertificate reports whether there is a certificate for a name in storage, from any issuer.
 func storedCertificate(ctx context.Context, storage certmagic.Storage, name string) bool {
 	return storage != nil && slices.ContainsFunc(issuersIn(ctx, storage), func(issuer string) bool {
 		return storage.Exists(ctx, certmagic.StorageKeys.SiteCert(issuer, name))
 	})
 }
 
-// issuersIn are the issuers that have certificates in storage.
+// issuersIn lists the issuers that have certificates in storage.
 func issuersIn(ctx context.Context, storage certmagic.Storage) []string {
 	paths, err := storage.List(ctx, "certificates", false)
 	if err != nil { // there are none, or they cannot be read now

@@ -14,23 +14,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// Config is a configuration of Caddy: what its sites say about certificates. Its methods may be called
-// without one, with nil.
+// Config exposes the certificate settings of one Caddy configuration. Its lookups are safe on a nil receiver.
 type Config struct {
 	ctx     caddy.Context
 	events  *caddyevents.App
 	keeper  *Keeper
-	servers []*caddyhttp.Server // that are prepared
+	servers []*caddyhttp.Server // already handled by PrepareServer
 	begun   atomic.Pointer[begun]
 }
 
-// Begin must be called when the configuration starts: Caddy goes on to write to what is behind its context.
+// Begin must be called when the configuration starts. It caches the TLS app, because Caddy keeps writing to the state
+// behind its context.
 func (c *Config) Begin() { c.begun.Store(&begun{c.tls()}) }
 
-// begun is what a configuration has that has started.
+// begun holds what [Config.Begin] caches.
 type begun struct{ tls *caddytls.TLS }
 
-// tls is Caddy's TLS app, or nil if there is none. All apps must be provisioned.
+// tls returns Caddy's TLS app, or nil if there is none. All apps must be provisioned.
 func (c *Config) tls() *caddytls.TLS {
 	if c == nil {
 		return nil
@@ -44,8 +44,8 @@ func (c *Config) tls() *caddytls.TLS {
 	return nil
 }
 
-// serves tells whether there is a certificate for a name without a domain: one that Caddy loads, or one
-// that it obtains without being asked. Domains do not concern such names.
+// serves reports whether Caddy has a certificate for name regardless of domains: one that it loads, or one that it
+// manages without on-demand TLS. Domains do not affect such names.
 func (c *Config) serves(name string) bool {
 	app := c.tls()
 	if app == nil {
@@ -59,13 +59,13 @@ func (c *Config) serves(name string) bool {
 	return !c.onDemand(name) && app.HasCertificateForSubject(name)
 }
 
-// onDemand tells whether Caddy obtains the certificate for a name when a client asks for it.
+// onDemand reports whether Caddy gets the certificate for name during a handshake.
 func (c *Config) onDemand(name string) bool {
 	policy := c.policy(name)
 	return policy != nil && (policy.OnDemand || len(policy.Managers) > 0)
 }
 
-// policy is how Caddy obtains the certificate for a name, or nil if it does not.
+// policy returns the automation policy for name, or nil if there is none.
 func (c *Config) policy(name string) *caddytls.AutomationPolicy {
 	app := c.tls()
 	if app == nil || app.Automation == nil {
@@ -80,7 +80,7 @@ func (c *Config) policy(name string) *caddytls.AutomationPolicy {
 	return nil
 }
 
-// issuers are those that are asked for the certificate for a name, in one word; "" if nobody is.
+// issuers returns the issuers for name, joined by [keyOf], or "" if no automation policy covers it.
 func (c *Config) issuers(name string) string {
 	policy := c.policy(name)
 	switch {
@@ -96,7 +96,7 @@ func (c *Config) issuers(name string) string {
 	return keyOf(keys)
 }
 
-// keyOf is one word for some issuers, in whatever order they are asked.
+// keyOf joins issuer keys into one string that does not depend on their order.
 func keyOf(issuers []string) string { return strings.Join(slices.Sorted(slices.Values(issuers)), ",") }
 
 var letsEncrypt = (&certmagic.ACMEIssuer{CA: certmagic.LetsEncryptProductionCA}).IssuerKey() //nolint:gochecknoglobals // it never changes

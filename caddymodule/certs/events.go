@@ -11,7 +11,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// Follow gives the configuration of ctx, and has the keeper told what becomes of its certificates.
+// Follow returns the Config for ctx and subscribes the keeper to its certificate events.
 func (k *Keeper) Follow(ctx caddy.Context, events *caddyevents.App) (*Config, error) {
 	c := &Config{ctx: ctx, events: events, keeper: k}
 	for _, name := range []string{"cert_obtaining", "cert_obtained", "cert_failed", "cached_managed_cert"} {
@@ -22,7 +22,7 @@ func (k *Keeper) Follow(ctx caddy.Context, events *caddyevents.App) (*Config, er
 	return c, nil
 }
 
-// Handle implements [caddyevents.Handler]. Errors end the attempt to obtain a certificate.
+// Handle implements [caddyevents.Handler]. An error aborts the attempt to obtain a certificate.
 func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 	k, storage := c.keeper, c.ctx.Storage()
 	name, _ := event.Data["identifier"].(string)
@@ -49,7 +49,7 @@ func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 	return nil
 }
 
-// problemOf is what an issuer has said, and the type of the problem if it speaks ACME.
+// problemOf returns an issuer's error message and, for an ACME problem, its type.
 func problemOf(err error) (text, kind string) {
 	if err == nil {
 		return "unknown", ""

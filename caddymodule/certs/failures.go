@@ -15,13 +15,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// What an issuer has refused is in Caddy's storage, so that nodes that have one storage, and a node
-// that is started again, do not ask the issuer for the same before its time.
+// Issuer errors are saved in Caddy's storage, so that neither nodes that share the storage nor a restarted node retry
+// an order too early.
 
-// failureTimeout bounds what is done about a failure while Caddy waits.
+// failureTimeout bounds the storage operations on failures, which block Caddy.
 const failureTimeout = 5 * time.Second
 
-// failure is what is stored about a name, or a scope of several: see [domaintls.Scopes].
+// failure is the stored record for a name or a wider scope; see [domaintls.Scopes].
 type failure struct {
 	Failed   time.Time `json:"failed"`
 	Next     time.Time `json:"next"`
@@ -32,15 +32,14 @@ type failure struct {
 	Version  uint64    `json:"version"` // of the domain
 }
 
-// failures is where they are.
+// failures is the storage prefix of failure records.
 const failures = "dgate_failures"
 
 func failureKey(name string) string {
 	return failures + "/" + certmagic.StorageKeys.Safe(name) + ".json"
 }
 
-// tell stores a failure.
-func tell(ctx context.Context, storage certmagic.Storage, name string, r domaintls.Record) error {
+func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r domaintls.Record) error {
 	data, err := json.Marshal(failure{r.Failed, r.Next, r.Failures, r.Problem, r.Type, r.Issuers, r.Version})
 	if err != nil || storage == nil {
 		return err
@@ -48,7 +47,7 @@ func tell(ctx context.Context, storage certmagic.Storage, name string, r domaint
 	return storage.Store(ctx, failureKey(name), data)
 }
 
-// learn reads the failures that are stored and concern a name, if there are any.
+// learn loads any stored failures that apply to name into the log.
 func (k *Keeper) learn(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
@@ -60,7 +59,7 @@ func (k *Keeper) learn(ctx context.Context, storage certmagic.Storage, name stri
 	}
 }
 
-// loadFailure reads a failure. It is false if there is none, or none that can be read.
+// loadFailure reads a failure record. ok is false if it is missing or unreadable.
 func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r domaintls.Record, ok bool) {
 	data, err := storage.Load(ctx, key)
 	if err != nil {
@@ -68,7 +67,7 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 	}
 	var f failure
 	if err := json.Unmarshal(data, &f); err != nil || time.Until(f.Failed) > time.Hour {
-		return r, false // it is damaged, or from the future
+		return r, false // corrupt, or dated in the future
 	}
 	return domaintls.Record{
 		Failed: f.Failed, Next: f.Next, Failures: f.Failures,
@@ -76,7 +75,7 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 	}, true
 }
 
-// forget drops the failures that have ended, also those that are stored.
+// forget drops expired failures from the log and from storage.
 func (k *Keeper) forget(ctx context.Context, storage certmagic.Storage, now time.Time) {
 	k.log.Forget(now)
 	if storage == nil {
@@ -88,12 +87,12 @@ func (k *Keeper) forget(ctx context.Context, storage certmagic.Storage, now time
 	}
 	for _, key := range keys {
 		if record, ok := loadFailure(ctx, storage, key); ctx.Err() == nil && ok && record.Ended(now) {
-			_ = storage.Delete(ctx, key) // or another time
+			_ = storage.Delete(ctx, key) // retried on the next sweep
 		}
 	}
 }
 
-// obtained notes that there is a new certificate for a name.
+// obtained records that a certificate was issued for name.
 func (k *Keeper) obtained(storage certmagic.Storage, name string) {
 	record, _ := k.log.Get(name)
 	k.log.Obtained(name)
@@ -102,14 +101,14 @@ func (k *Keeper) obtained(storage certmagic.Storage, name string) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
-	_ = storage.Delete(ctx, failureKey(name)) // what is left has no consequence: there is a certificate
+	_ = storage.Delete(ctx, failureKey(name)) // a leftover record is harmless once there is a certificate
 }
 
-// storePause is how long to wait after a certificate could not be obtained because the store had no
-// leader or no room: that is no fault of the name.
+// storePause is the retry delay after issuance failed because the store had no leader or no space, which is unrelated
+// to the name.
 const storePause = 10 * time.Second
 
-// failed notes that a certificate could not be obtained from some issuers, or renewed.
+// failed records that the given issuers failed to issue or renew the certificate for name.
 func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err error) {
 	domain, refused := k.Allow(name)
 	if refused != nil {
@@ -118,7 +117,7 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	k.limiter.Failed(name)
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
-	k.settle(ctx, storage, name) // so that this one is not taken for a success later
+	k.settle(ctx, storage, name) // so that the stored certificate is not later mistaken for a success
 	now, version := time.Now(), k.version(domain)
 	if resource.Passes(err) {
 		k.log.Refused(name, now, err.Error(), now.Add(storePause), version)
@@ -127,7 +126,7 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	failure := domaintls.Failure{Issuers: issuers, Version: version}
 	failure.Problem, failure.Type = problemOf(err)
 	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)
-	if scope != name { // other domains are concerned too, as they are now
+	if scope != name { // it also applies to the current versions of other domains
 		failure.Version = k.node.Store.Status().Applied
 		k.log.GivenUp(name)
 	}
@@ -135,15 +134,15 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	if scope != name && k.Exact(name) {
 		k.log.Learn(name, record)
 	}
-	if failure.Type != "" && record.Leaf == nil { // else it is about this node
-		if err := tell(ctx, storage, scope, record); err != nil {
+	if failure.Type != "" && record.Leaf == nil { // otherwise it is local to this node
+		if err := storeFailure(ctx, storage, scope, record); err != nil {
 			k.node.Logger().Warn("failed to share a certificate issuance error with other nodes", zap.String("name", name), zap.Error(err))
 		}
 	}
 }
 
-// settle notes the certificate that is in storage for a name. If it is another one than before, what
-// has failed has succeeded since, on another node.
+// settle records the certificate in storage for name. A new certificate clears the last failure: another node has
+// since succeeded.
 func (k *Keeper) settle(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
@@ -152,8 +151,8 @@ func (k *Keeper) settle(ctx context.Context, storage certmagic.Storage, name str
 	k.log.Served(name, leaf)
 }
 
-// obtaining notes that a certificate is being obtained; the lock for that is held. The error ends it: it
-// has failed on another node while this one waited for the lock.
+// obtaining records the start of issuance; the issuance lock is held. It returns an error, which aborts issuance, if
+// another node failed while this one waited for the lock.
 func (k *Keeper) obtaining(storage certmagic.Storage, name string, renewal bool) error {
 	domain, err := k.Allow(name)
 	if err != nil {
@@ -171,13 +170,13 @@ func (k *Keeper) obtaining(storage certmagic.Storage, name string, renewal bool)
 	return nil
 }
 
-// errNoLeader is why nothing new is obtained: the lock for it and the certificate are in the store.
+// errNoLeader blocks new issuance, because both the issuance lock and the certificate are kept in the store.
 var errNoLeader = errors.New("waiting for the cluster to have a leader: certificates are in its store")
 
 // leaderPatience is how long a handshake waits for a leader. An election takes less.
 const leaderPatience = 2 * time.Second
 
-// awaitLeader tells whether there is a leader, if the storage needs one. It waits a moment for one.
+// awaitLeader is like led, but waits up to leaderPatience for a leader.
 func (k *Keeper) awaitLeader(ctx context.Context, storage certmagic.Storage) bool {
 	if k.led(storage) {
 		return true
@@ -198,7 +197,7 @@ func (k *Keeper) awaitLeader(ctx context.Context, storage certmagic.Storage) boo
 	}
 }
 
-// led tells whether there is a leader, or the storage needs none.
+// led reports whether there is a leader, or the storage needs none.
 func (k *Keeper) led(storage certmagic.Storage) bool {
 	return storage != k.node.Storage || k.node.Store.Status().Leader != ""
 }

@@ -11,29 +11,30 @@ import (
 	"github.com/caddyserver/certmagic"
 )
 
-// endKey is where the context of a connection has the function that ends its handshake.
+// endKey is the connection context key for the function that cancels the handshake.
 type endKey struct{}
 
-// PrepareServer lets handshakes with the server that a handler belongs to be ended: see [Keeper.attend]. It
-// must not have started yet.
+// PrepareServer makes handshakes cancelable on the server of the handler being provisioned; see [Keeper.attend]. The
+// server must not have started yet.
 func (c *Config) PrepareServer(ctx caddy.Context) {
 	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	if !ok || len(server.TLSConnPolicies) == 0 || slices.Contains(c.servers, server) {
 		return
 	}
 	c.servers = append(c.servers, server)
-	tellRetryAfter(c.tls()) // which is complete when handlers are provisioned
+	tellRetryAfter(c.tls()) // the TLS app is provisioned before the handlers
 	server.RegisterConnContext(func(ctx context.Context, _ net.Conn) context.Context {
 		ctx, end := context.WithCancel(ctx)
 		return context.WithValue(ctx, endKey{}, end)
 	})
 }
 
-// leaderLost is how often in a row there is no leader before a certificate is not waited for any more.
+// leaderLost is the number of consecutive checks without a leader after which a handshake stops waiting for its
+// certificate.
 const leaderLost = 3
 
-// attend ends the handshake of ctx, which a certificate is to be obtained for, when that has failed: Caddy
-// would have the client wait while it tries again and again, for minutes.
+// attend cancels the handshake of ctx if issuance of its certificate fails. Otherwise Caddy would keep the client
+// waiting for minutes while it retries.
 func (k *Keeper) attend(ctx context.Context, storage certmagic.Storage, name string) {
 	end, ok := ctx.Value(endKey{}).(context.CancelFunc)
 	if !ok {
@@ -59,7 +60,7 @@ func (k *Keeper) attend(ctx context.Context, storage certmagic.Storage, name str
 	}()
 }
 
-// end ends the handshakes that wait for the certificate of a name.
+// end cancels the handshakes that are waiting for the certificate for name.
 func (k *Keeper) end(name string) {
 	k.waiting.Range(func(ctx, waitsFor any) bool {
 		if waitsFor == name {

@@ -18,12 +18,11 @@ import (
 
 func init() { caddy.RegisterModule(new(Manager)) }
 
-// Manager serves the certificates that domains bring along, from memory, as soon as they are
-// stored. Of several that are for a name, that which names it comes before that of a wildcard. For
-// names without one, Caddy goes on as if it was not there.
+// Manager serves the custom certificates of domains from memory, as soon as they are stored. A certificate for the
+// exact name takes precedence over a wildcard certificate. For names without one, Caddy proceeds as usual.
 //
-// It needs a permission module beside it, because Caddy would otherwise obtain certificates for
-// every name that anybody asks for.
+// It requires a permission module, because Caddy would otherwise obtain a certificate for any name that a client
+// requests.
 type Manager struct {
 	app App
 }
@@ -40,7 +39,6 @@ func (*Manager) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return noOptions(d, "get_certificate dgate takes no options")
 }
 
-// errNoPermission is why the manager refuses to load.
 var errNoPermission = errors.New(`get_certificate dgate needs a permission module, or Caddy would obtain a certificate for any name that a client requests; add to the global options:
 	on_demand_tls {
 		permission dgate
@@ -72,7 +70,7 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 	return cert, nil
 }
 
-// nameOf is the name that a client asks for, or else the address that it has connected to.
+// nameOf returns the client's SNI or, without one, the local IP address of the connection.
 func nameOf(hello *tls.ClientHelloInfo) string {
 	if hello.ServerName != "" || hello.Conn == nil {
 		return strings.ToLower(hello.ServerName)
@@ -92,7 +90,7 @@ var (
 
 func init() { caddy.RegisterModule(new(anyHandshake)) }
 
-// anyHandshake matches every handshake. Nothing needs it; configurations for earlier versions may have it.
+// anyHandshake matches every handshake. It exists only for configurations written for earlier versions.
 type anyHandshake struct{}
 
 // CaddyModule implements [caddy.Module].

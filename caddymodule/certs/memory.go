@@ -10,12 +10,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// Caddy asks for a certificate that a domain brings only if it has none for the name in memory. It has no
-// way to take one out that it has obtained, nor to come before its memory: not events, whose handlers
-// can only end a handshake, not the selection of certificates, which is no module, and not certificates that
-// are loaded, which cannot be unloaded. So they are taken out of its memory here.
+// Caddy asks a manager for a custom certificate only if its cache has none for the name, and offers no API to evict a
+// managed certificate or to take precedence over the cache: event handlers can only abort a handshake, certificate
+// selection is not a module, and loaded certificates cannot be unloaded. So this file evicts managed certificates
+// from the cache directly.
 
-// takeOver has Caddy forget the certificates that it has obtained for names that a domain brings one for now.
+// takeOver evicts the managed certificates of names that now have a custom certificate.
 func (k *Keeper) takeOver() {
 	c := k.node.Config()
 	if c == nil {
@@ -28,8 +28,8 @@ func (k *Keeper) takeOver() {
 	}
 }
 
-// takeOver has Caddy forget the certificate that it has obtained for a name, if a domain brings one and
-// the configuration has Caddy ask for it. It tells whether that is so.
+// takeOver evicts the managed certificate for name if a domain has a custom one and the name's automation policy uses
+// [Manager]. It reports whether that is the case.
 func (c *Config) takeOver(name string) bool {
 	if c.keeper.Certificate(name) == nil || c.serves(name) {
 		return false
@@ -42,14 +42,14 @@ func (c *Config) takeOver(name string) bool {
 	return true
 }
 
-// cached notes that Caddy serves a name with a certificate that it has obtained.
+// cached records that Caddy has cached a managed certificate for name.
 func (c *Config) cached(name string) {
 	if !c.takeOver(name) && c.keeper.allows(name) && !c.serves(name) {
 		c.keeper.log.Served(name, obtained(name))
 	}
 }
 
-// obtained is the certificate that Caddy has obtained for a name and has in memory, or nil.
+// obtained returns the managed certificate for name in Caddy's cache, or nil.
 func obtained(name string) *x509.Certificate {
 	for _, cert := range caddytls.AllMatchingCertificates(name) {
 		if private.IsManaged(cert) {
@@ -59,7 +59,7 @@ func obtained(name string) *x509.Certificate {
 	return nil
 }
 
-// allows tells whether a domain allows a certificate for a name.
+// allows reports whether a domain allows a certificate for a name.
 func (k *Keeper) allows(name string) bool {
 	_, err := k.Allow(name)
 	return err == nil

@@ -13,7 +13,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("dgate_domain_"+name, help, labels, nil)
 }
 
-// What is known about the certificates of domains.
+// Metrics for the certificates of domains.
 //
 //nolint:gochecknoglobals // they never change
 var (
@@ -89,8 +89,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// settleAll looks which certificates are served now, and whether what has failed has succeeded since, on
-// another node.
+// settleAll refreshes the recorded certificates, and clears failures that another node has since resolved.
 func (k *Keeper) settleAll() {
 	config := k.node.Config()
 	if config.tls() == nil {

@@ -30,14 +30,14 @@ type Certificates struct {
 	PerRegisteredDomain *int `json:"per_registered_domain,omitempty"`
 }
 
-// The limits if none are set.
+// Default limits.
 const (
 	defaultPerHour             = 90
 	defaultPerNamespace        = 60
 	defaultPerRegisteredDomain = 45
 )
 
-// Check reports every limit that makes no sense.
+// Check reports all invalid limits.
 func Check(c *Certificates) error {
 	if c == nil {
 		return nil
@@ -57,7 +57,7 @@ func (c *Certificates) options() map[string]**int {
 	return map[string]**int{"per_hour": &c.PerHour, "per_namespace": &c.PerNamespace, "per_registered_domain": &c.PerRegisteredDomain}
 }
 
-// limits are the limits with their defaults.
+// limits returns the limits with defaults applied.
 func (c *Certificates) limits() domaintls.Limits {
 	limits := domaintls.Limits{PerHour: defaultPerHour, PerNamespace: defaultPerNamespace, PerRegisteredDomain: defaultPerRegisteredDomain, Issuers: letsEncrypt}
 	if c == nil {
@@ -75,7 +75,7 @@ func (c *Certificates) limits() domaintls.Limits {
 	return limits
 }
 
-// Unmarshal reads the block of the option certificates.
+// Unmarshal parses the certificates block.
 func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 	if d.NextArg() {
 		return nil, d.ArgErr()

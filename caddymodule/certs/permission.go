@@ -18,12 +18,12 @@ import (
 
 func init() { caddy.RegisterModule(new(Permission)) }
 
-// Permission allows certificates on demand for the names that domains name: for the exact ones if
-// their `tls` is `auto` or `each`, and for those under a wildcard such as `*.example.com` if it is
-// `each`. All others are refused, so that strangers cannot have certificates ordered for names of
-// their own. It looks at what this node has in memory, and asks nobody.
+// Permission allows on-demand certificates for the names of domains: for exact names if the domain's `tls` is `auto`
+// or `each`, and for names under a wildcard such as `*.example.com` if it is `each`. All other names are rejected, so
+// that third parties cannot trigger issuance for their own names. Domains are looked up in this node's memory,
+// without a network request.
 //
-// The option `certificates` of the `dgate` app bounds how many new certificates are obtained.
+// The `certificates` option of the `dgate` app limits how many new certificates are obtained.
 type Permission struct {
 	app     App
 	storage certmagic.Storage
@@ -42,7 +42,7 @@ func (*Permission) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return noOptions(d, "permission dgate takes no options; set limits with the certificates option of the dgate block")
 }
 
-// noOptions reads a module that is a name and nothing else.
+// noOptions parses a module that takes no arguments or block.
 func noOptions(d *caddyfile.Dispenser, otherwise string) error {
 	for d.Next() {
 		if d.NextArg() {
@@ -81,7 +81,7 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 	return fmt.Errorf("%s: %w: %w", name, caddytls.ErrPermissionDenied, err)
 }
 
-// waitError says that a certificate could not be obtained, and is not asked for again yet.
+// waitError reports that issuance has failed and is in backoff.
 type waitError struct{ domaintls.Record }
 
 // Error implements [error].
@@ -89,8 +89,8 @@ func (e *waitError) Error() string {
 	return fmt.Sprintf("no retry before %s: %s", e.Next.UTC().Format(time.RFC3339), e.Problem)
 }
 
-// allow says whether a certificate may be obtained for a name, or read from storage. What is not
-// there yet counts as new, and is not tried again soon if it has failed.
+// allow returns nil if a certificate for name may be obtained or loaded from storage. One that is not in storage
+// counts as new, and is subject to backoff after a failure.
 func (k *Keeper) allow(ctx context.Context, storage certmagic.Storage, name string) error {
 	domain, err := k.Allow(name)
 	if err != nil {
@@ -115,7 +115,7 @@ func (k *Keeper) allowNew(ctx context.Context, storage certmagic.Storage, name s
 	if record, waits := k.waits(name, domain, now); waits {
 		return &waitError{record}
 	}
-	// Strangers can think of any number of names under a wildcard, so refusals of these are not remembered.
+	// Clients can make up any number of names under a wildcard, so rejections are recorded only for exact names.
 	exact := k.Exact(name)
 	if !k.awaitLeader(ctx, storage) {
 		if exact {
@@ -130,12 +130,11 @@ func (k *Keeper) allowNew(ctx context.Context, storage certmagic.Storage, name s
 	return err
 }
 
-// waits tells that it is too early to try again to obtain a certificate that a domain allows, and why.
+// waits reports whether issuance for name is in backoff, and returns the record of the failure.
 func (k *Keeper) waits(name string, domain resource.Key, now time.Time) (domaintls.Record, bool) {
 	return k.log.Waits(name, now, k.version(domain), k.node.Config().issuers(name))
 }
 
-// version is that of a stored domain.
 func (k *Keeper) version(domain resource.Key) uint64 {
 	d, _ := k.Domain(domain)
 	return d.Version

@@ -17,14 +17,14 @@ const (
 	prefetchers = 4
 	// prefetchTimeout bounds one attempt.
 	prefetchTimeout = 2 * time.Minute
-	// prefetchPause is how long another node is let do the work before this one asks again.
+	// prefetchPause is how long to leave prefetching to another node before checking again.
 	prefetchPause = 30 * time.Second
 	// prefetchLock is held by the node that obtains certificates in advance.
 	prefetchLock = "dgate/prefetch"
 )
 
-// prefetch obtains the certificates that domains want in advance. One node at a time does; the others
-// find them in storage.
+// prefetch obtains certificates for domains with prefetch enabled. One node at a time does so; the others find them
+// in storage.
 func (k *Keeper) prefetch(ctx context.Context) {
 	tries := map[string]try{}
 	timer := time.NewTimer(0)
@@ -39,7 +39,7 @@ func (k *Keeper) prefetch(ctx context.Context) {
 		}
 		config := k.node.Config()
 		if config.tls() == nil {
-			continue // until there is another one
+			continue // wait for the next configuration
 		}
 		due, next := k.due(ctx, config, tries, time.Now())
 		if len(due) > 0 {
@@ -49,15 +49,15 @@ func (k *Keeper) prefetch(ctx context.Context) {
 	}
 }
 
-// try is what has become of a name: nothing more is to be done about it before a time, or for as long
-// as the configuration and the domain are the same.
+// try is the prefetch state of a name. The name is skipped until the given time, or until the configuration or the
+// domain changes.
 type try struct {
 	config  *Config
 	version uint64    // of the domain
-	until   time.Time // zero: it is done
+	until   time.Time // zero if done
 }
 
-// due gives the names whose turn it is, and how long it is until there are others.
+// due returns the names to prefetch now, and the time until the next one is due.
 func (k *Keeper) due(ctx context.Context, config *Config, tries map[string]try, now time.Time) (due []string, next time.Duration) {
 	next = time.Hour
 	names := k.prefetched()
@@ -88,7 +88,7 @@ func (k *Keeper) due(ctx context.Context, config *Config, tries map[string]try, 
 	return due, next
 }
 
-// prefetched are the names that certificates are wanted for in advance.
+// prefetched returns the names to prefetch certificates for.
 func (k *Keeper) prefetched() map[string]bool {
 	names := map[string]bool{}
 	for d := range k.Domains() {
@@ -96,7 +96,7 @@ func (k *Keeper) prefetched() map[string]bool {
 			continue
 		}
 		for _, name := range d.Exact {
-			if _, err := netip.ParseAddr(name); err != nil { // clients cannot ask for an address by its name
+			if _, err := netip.ParseAddr(name); err != nil { // SNI cannot carry an IP address
 				names[name] = true
 			}
 		}
@@ -104,8 +104,7 @@ func (k *Keeper) prefetched() map[string]bool {
 	return names
 }
 
-// obtainAll obtains certificates, if no other node is doing that. It gives the time until there is more
-// to do.
+// obtainAll obtains certificates, if no other node is doing that. It returns the time until there is more to do.
 func (k *Keeper) obtainAll(ctx context.Context, config *Config, due []string, tries map[string]try) (next time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -152,8 +151,7 @@ func (k *Keeper) unlock(ctx context.Context, lock interface{ Unlock(context.Cont
 	}
 }
 
-// obtainOne has Caddy obtain the certificate for a name, as it does when a client asks for that. It tells
-// whether there is one now.
+// obtainOne makes Caddy obtain the certificate for name, as it would on demand. It reports whether there is one now.
 func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, prefetchTimeout)
 	defer cancel()
@@ -163,7 +161,7 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 		return true
 	}
 	record, ok := k.log.Get(name)
-	if !ok || !time.Now().Before(record.Next) { // nobody has said why
+	if !ok || !time.Now().Before(record.Next) { // no event has recorded the failure
 		k.failed(config.ctx.Storage(), name, "", err)
 		record, _ = k.log.Get(name)
 	}
@@ -171,7 +169,7 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 	return false
 }
 
-// obtain has the certificate for a name obtained if that is allowed, and then served from memory.
+// obtain obtains and caches the certificate for name, if the permission module allows it.
 func (c *Config) obtain(ctx context.Context, name string) error {
 	magic := private.Config(c.policy(name))
 	if err := magic.OnDemand.DecisionFunc(ctx, name); err != nil {

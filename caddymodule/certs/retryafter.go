@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// tellRetryAfter has the problems of all ACME issuers of an app say when to come back. Caddy gives us
-// their text alone, and not every issuer repeats the header in it. Nothing may have started yet.
+// tellRetryAfter makes all ACME issuers of app include Retry-After in the text of their problems. Caddy passes on
+// only that text, and not every CA repeats the header in it. It must be called before the app starts.
 func tellRetryAfter(app *caddytls.TLS) {
 	if app == nil || app.Automation == nil {
 		return
@@ -37,10 +37,10 @@ func tellRetryAfter(app *caddytls.TLS) {
 	}
 }
 
-// retryAfter writes the header Retry-After of problems into their text.
+// retryAfter copies the Retry-After header into the detail of an ACME problem.
 type retryAfter struct{ http.RoundTripper }
 
-// maxProblem bounds the problems that are read, in bytes.
+// maxProblem is how many bytes of a problem document are read.
 const maxProblem = 64 << 10
 
 // RoundTrip implements [http.RoundTripper].
@@ -63,7 +63,7 @@ func (t retryAfter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// readRetryAfter is what a header says: seconds, or a date. It is zero if that is nothing.
+// readRetryAfter parses a Retry-After value, in seconds or as a date. It returns zero for an invalid value.
 func readRetryAfter(text string, now time.Time) time.Time {
 	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
 		return now.Add(time.Duration(seconds) * time.Second) //nolint:gosec // it has 31 bits
@@ -75,7 +75,8 @@ func readRetryAfter(text string, now time.Time) time.Time {
 	return at
 }
 
-// withTime adds a time to the text of a problem that has none. What is no problem stays as it is.
+// withTime appends the retry time to a problem's detail, unless it has one. Data that is not a JSON object is
+// returned unchanged.
 func withTime(data []byte, at time.Time) []byte {
 	var problem map[string]any
 	if json.Unmarshal(data, &problem) != nil {

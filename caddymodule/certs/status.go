@@ -25,7 +25,7 @@ import (
 // maxStatusNames bounds the names in the status of one domain.
 const maxStatusNames = 1000
 
-// Status tells what is known about the certificates of a domain.
+// Status returns the certificate status of a domain.
 func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainStatus, error) {
 	k, now := c.keeper, time.Now()
 	d, ok := k.Domain(key)
@@ -82,8 +82,8 @@ func describeCertificate(cert *x509.Certificate) *adminext.CertificateStatus {
 	}
 }
 
-// namesOf are the names that the certificates of a domain are for: its own, and those under its
-// wildcards that are known from handshakes or from storage.
+// namesOf returns a domain's exact names, followed by the names under its wildcards that are known from handshakes or
+// storage.
 func (c *Config) namesOf(ctx context.Context, d domaintls.Domain, storage certmagic.Storage, issuers []string) []string {
 	exact := slices.Clone(d.Exact)
 	var others []string
@@ -110,7 +110,6 @@ func (c *Config) namesOf(ctx context.Context, d domaintls.Domain, storage certma
 	return append(exact, slices.Compact(others)...)
 }
 
-// nameStatus tells what is known about one name of a domain.
 func (c *Config) nameStatus(ctx context.Context, name string, d domaintls.Domain, storage certmagic.Storage, issuers []string) adminext.NameStatus {
 	k := c.keeper
 	s := adminext.NameStatus{Name: name, Source: "none"}
@@ -146,10 +145,10 @@ func (c *Config) nameStatus(ctx context.Context, name string, d domaintls.Domain
 	}
 	record, _ = k.log.Get(name)
 	if leaf == nil {
-		leaf = record.Leaf // of an issuer with a storage of its own
+		leaf = record.Leaf // the issuer may use its own storage
 	}
 	if leaf == nil && err == nil {
-		if refused, waits := k.waits(name, by, time.Now()); waits { // maybe with other names
+		if refused, waits := k.waits(name, by, time.Now()); waits { // possibly for a wider scope
 			record = refused
 		}
 	}
@@ -163,7 +162,7 @@ func (c *Config) nameStatus(ctx context.Context, name string, d domaintls.Domain
 	return s
 }
 
-// moment is a time that may be missing.
+// moment returns t in UTC, or nil if t is zero.
 func moment(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
@@ -172,7 +171,7 @@ func moment(t time.Time) *time.Time {
 	return &t
 }
 
-// loadCertificate reads the certificate for a name that ends last, and tells who has issued it.
+// loadCertificate returns the stored certificate for name that expires last, and its issuer.
 func loadCertificate(ctx context.Context, storage certmagic.Storage, issuers []string, name string) (leaf *x509.Certificate, issuer string) {
 	for _, by := range issuers {
 		data, err := storage.Load(ctx, certmagic.StorageKeys.SiteCert(by, name))
@@ -190,7 +189,7 @@ func loadCertificate(ctx context.Context, storage certmagic.Storage, issuers []s
 	return leaf, issuer
 }
 
-// holder is the id of the node that has a lock of the certificate storage, or "".
+// holder returns the ID of the node that holds a certificate storage lock, or "".
 func (c *Config) holder(lock string) string {
 	db := c.keeper.node.Store.DB()
 	if db == nil {
@@ -204,7 +203,7 @@ func (c *Config) holder(lock string) string {
 		return ""
 	}
 	if dash := strings.LastIndexByte(held.Session, '-'); dash > 0 {
-		return held.Session[:dash] // what follows tells starts of the node apart
+		return held.Session[:dash] // the suffix distinguishes restarts of the node
 	}
 	return held.Session
 }

@@ -11,20 +11,18 @@ import (
 )
 
 const (
-	// watchPause is how often certificates are looked at that may end, and failures.
+	// watchPause is the interval between checks for expiring certificates and old failures.
 	watchPause = time.Hour
-	// lookPause is how long after a change of domains they are looked at, so that many changes are looked
-	// at together.
+	// lookPause delays the check after domains change, to batch changes.
 	lookPause = time.Second
-	// warnPause is how long a warning lasts.
+	// warnPause is the minimum interval between warnings about one domain.
 	warnPause = 24 * time.Hour
 )
 
-// expiringEvent is what a certificate of a domain that ends soon is announced as, once a day, by one
-// node.
+// expiringEvent is emitted once a day, by one node, for a custom certificate that expires soon.
 const expiringEvent = "dgate.certificate_expiring"
 
-// watch warns of certificates of domains that end soon, and forgets old failures.
+// watch warns about expiring custom certificates and drops old failures.
 func (k *Keeper) watch(ctx context.Context) {
 	warned := map[resource.Key]time.Time{} // when
 	tick := time.NewTimer(watchPause)
@@ -55,7 +53,7 @@ func (k *Keeper) watch(ctx context.Context) {
 	}
 }
 
-// warn warns of certificates that end soon, unless it has a day ago or less.
+// warn logs a warning for each expiring certificate, at most once a day.
 func (k *Keeper) warn(ctx context.Context, config *Config, now time.Time, warned map[resource.Key]time.Time) {
 	for d := range k.Domains() {
 		if d.Own == nil || !resource.EndsSoon(d.Own, now) {
@@ -75,7 +73,7 @@ func (k *Keeper) warn(ctx context.Context, config *Config, now time.Time, warned
 
 func daysLeft(end, now time.Time) int { return int(end.Sub(now) / (24 * time.Hour)) }
 
-// announce emits the event, unless another node has today.
+// announce emits expiringEvent, unless another node has done so today.
 func (k *Keeper) announce(ctx context.Context, config *Config, d domaintls.Domain, now time.Time) {
 	if !config.events.ShouldEmit(expiringEvent) {
 		return

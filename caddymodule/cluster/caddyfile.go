@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers"
 )
 
-// Unmarshal reads the block of the option cluster. Syntax:
+// Unmarshal parses the cluster block. Syntax:
 //
 //	cluster {
 //	    name            <name>
@@ -30,7 +30,7 @@ import (
 //	    }
 //	}
 //
-// Join may be there more than once. Files are relative to the Caddyfile.
+// join may be repeated. File paths are relative to the Caddyfile.
 func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 	if d.NextArg() {
 		return nil, d.Errf("cluster takes a block, not %q", d.Val())
@@ -84,7 +84,7 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 	return c, nil
 }
 
-// onOff takes on, off or nothing, which is on.
+// onOff parses on or off. No argument means on.
 func onOff(d *caddyfile.Dispenser) (bool, error) {
 	option := d.Val()
 	switch args := d.RemainingArgs(); {

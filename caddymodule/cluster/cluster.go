@@ -1,5 +1,5 @@
-// Package cluster reads the option `cluster` of the dgate app, of a Caddyfile and of JSON. What it
-// says is done by package raftstorage.
+// Package cluster parses the `cluster` option of the dgate app, from a Caddyfile or JSON. Package raftstorage
+// implements it.
 package cluster
 
 import (
@@ -90,14 +90,14 @@ type TLS struct {
 	VerifyName string `json:"verify_name,omitempty"`
 }
 
-// kekLabel is what the key that encrypts data keys is derived from the secret for.
+// kekLabel is the label for deriving the key-encryption key from the cluster secret.
 const kekLabel = "dgate/kek/v1"
 
-// Resolve says what the store is to do, nil for a node on its own. Errors name the option, and
-// never repeat a secret.
+// Resolve converts the option to the store's cluster settings; it returns nil for a standalone node. Errors name the
+// option and never include a secret.
 func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	if c == nil {
-		return nil, nil //nolint:nilnil // without a cluster there is none
+		return nil, nil //nolint:nilnil // nil means standalone
 	}
 	cluster := &raftstorage.Cluster{Expect: c.Expect, LeaveOnExit: c.LeaveOnExit, Version: version}
 	var errs []error
@@ -143,7 +143,7 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	return cluster, cluster.Check()
 }
 
-// useToken takes what a token says. It stands for other options, which must not say something else.
+// useToken applies a join token. It replaces the name and secret options, which must not be set as well.
 func useToken(cluster *raftstorage.Cluster, given string, secret *string) error {
 	if given == "" {
 		return nil
@@ -179,7 +179,7 @@ func useSecrets(cluster *raftstorage.Cluster, current string, previous []string)
 	return nil
 }
 
-// checkFiles reads certificates, so that a wrong one is found by caddy validate.
+// checkFiles loads the certificates, so that caddy validate catches invalid ones.
 func checkFiles(files *peer.Files) error {
 	if files == nil {
 		return nil
@@ -195,8 +195,8 @@ func checkFiles(files *peer.Files) error {
 	return nil
 }
 
-// KEKs are derived from the secrets of a cluster: its nodes can read what the others have
-// encrypted without any further key.
+// KEKs derives key-encryption keys from the cluster's secrets, so that nodes can decrypt each other's data without
+// another key.
 func KEKs(cluster *raftstorage.Cluster) ([]*keyring.KEK, error) {
 	if cluster == nil || cluster.Secret == nil {
 		return nil, nil
@@ -213,7 +213,7 @@ func KEKs(cluster *raftstorage.Cluster) ([]*keyring.KEK, error) {
 	return keks, nil
 }
 
-// Name is the name of a cluster, also if it has the default one.
+// Name returns the name of a cluster, or the default name if it has none.
 func Name(cluster *raftstorage.Cluster) string {
 	return cmp.Or(cluster.Name, raftstorage.DefaultClusterName)
 }

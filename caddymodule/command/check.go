@@ -20,11 +20,11 @@ import (
 
 // Exit codes of check.
 const (
-	exitMistakes = 1
+	exitErrors   = 1
 	exitWarnings = 2
 )
 
-// checkCommand says of resource files what a server would.
+// checkCommand validates resource files as a server would.
 func checkCommand() *cobra.Command {
 	var names, env, envfiles []string
 	cmd := &cobra.Command{
@@ -52,7 +52,7 @@ only warnings. -o json lists them with their locations.`,
 	cmd.Flags().StringSliceVar(&env, "env", nil, "environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated")
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().Bool("follow", false, "")
-	_ = cmd.Flags().MarkHidden("follow") // its letter is that of --file here
+	_ = cmd.Flags().MarkHidden("follow") // --file uses its shorthand here
 	return cmd
 }
 
@@ -80,14 +80,14 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 	}
 	switch {
 	case err != nil:
-		return cli.Exit(exitMistakes, "")
+		return cli.Exit(exitErrors, "")
 	case len(warnings) > 0:
 		return cli.Exit(exitWarnings, "")
 	}
 	return nil
 }
 
-// try reads files, and tries what they list.
+// try reads the files and validates their resources.
 func try(cmd *cobra.Command, names, env []string, namespace string) (files manifest.Files, warnings []string, err error) {
 	reader := manifest.Reader{
 		Env:    os.LookupEnv, //nolint:forbidigo // secrets may refer to it
@@ -120,13 +120,13 @@ func withNamespace(resources manifest.Resources, name string) manifest.Resources
 	return append(manifest.Resources{{Object: namespace}}, resources...)
 }
 
-// trial is the dgate app, which is in a package that imports this one.
-type trial interface {
+// validator is implemented by the dgate app, whose package imports this one.
+type validator interface {
 	TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error)
 }
 
-// provisioned is an app that is never started.
-func provisioned(env []string) (trial, error) {
+// provisioned returns an app that is provisioned but never started.
+func provisioned(env []string) (validator, error) {
 	options, err := json.Marshal(map[string]any{"storage": "memory", "env": env})
 	if err != nil {
 		return nil, err
@@ -143,5 +143,5 @@ func provisioned(env []string) (trial, error) {
 	if err != nil {
 		return nil, err
 	}
-	return app.(trial), nil
+	return app.(validator), nil
 }

@@ -1,4 +1,4 @@
-// Package command is `caddy dgate`: the command line of dgate-cli as a command of Caddy.
+// Package command implements `caddy dgate`, which exposes dgate-cli as a Caddy subcommand.
 package command
 
 import (
@@ -23,7 +23,7 @@ func init() {
 		Long:  "The commands are those of dgate-cli; run caddy dgate without arguments to see them.",
 		CobraFunc: func(cmd *cobra.Command) {
 			program := cli.Program{Name: "caddy dgate", Commands: commands}
-			cmd.DisableFlagParsing = true // the command line of dgate-cli has its own
+			cmd.DisableFlagParsing = true // dgate-cli parses its own flags
 			cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
 				return program.Complete(cmd.Context(), args, word)
 			}
@@ -36,7 +36,7 @@ func init() {
 	})
 }
 
-// commands are those that dgate-cli does not have. Each has a file of its own.
+// commands returns the commands that dgate-cli does not have. Each is in its own file.
 func commands() []*cobra.Command {
 	return []*cobra.Command{initCommand(), devCommand(), testCommand(), checkCommand()}
 }
@@ -61,12 +61,12 @@ func variablesOf(cmd *cobra.Command, files []string) (map[string]string, error) 
 	return values, err
 }
 
-// styleOf is how an output can look: colours are for terminals, unless NO_COLOR is set.
+// styleOf returns the style for out. Color is used on terminals, unless NO_COLOR is set.
 func styleOf(out io.Writer) codeframe.Style {
 	file, ok := out.(*os.File)
 	if !ok || !term.IsTerminal(int(file.Fd())) {
 		return codeframe.Style{}
 	}
 	width, _, _ := term.GetSize(int(file.Fd()))                                                             // 0 if it is not known
-	return codeframe.Style{Width: width, Color: os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"} //nolint:forbidigo // as all programs
+	return codeframe.Style{Width: width, Color: os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"} //nolint:forbidigo // standard terminal variables
 }

@@ -22,19 +22,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
 
-// Where dev listens if nobody says so, or on one of the next ports.
+// Default addresses of dev. If a port is in use, the next free one is chosen.
 const (
 	devSite  = "localhost:8080"
 	devAdmin = "localhost:2019"
 )
 
-// devPause is how often the folder is looked at.
+// devPause is the interval at which the folder is polled.
 const devPause = 100 * time.Millisecond
 
-// hidden is the folder in a project that dev keeps what modules store in.
+// hidden is the project subfolder in which dev keeps the data that modules store.
 const hidden = ".dgate"
 
-// devCommand serves a folder while its author changes it.
+// devCommand serves a folder and reloads it on changes.
 func devCommand() *cobra.Command {
 	var listen string
 	var env, envfiles []string
@@ -82,7 +82,8 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 	return cmd
 }
 
-// address is one that can be listened on: this one, or if nobody has asked for it one of the next ports.
+// address returns a free listen address: addr or, unless the user specified it, the same host with one of the next
+// ports.
 func address(addr string, given bool) (string, error) {
 	host, text, err := net.SplitHostPort(addr)
 	port, portErr := strconv.Atoi(text)
@@ -111,7 +112,7 @@ type dev struct {
 	site, admin string
 	screen      *screen
 	imported    watch.Set // the files that modules are bundled from
-	applied     bool      // whether anything ever was
+	applied     bool      // whether any version has been applied
 }
 
 func (d *dev) run(ctx context.Context) error {
@@ -121,8 +122,8 @@ func (d *dev) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	caddy.RegisterModule(logWriter{d.screen}) // only here: it is for nobody else
-	caddy.BufferedLog()                       // what is logged before that log is open goes there, too
+	caddy.RegisterModule(logWriter{d.screen}) // registered here so that only dev has it
+	caddy.BufferedLog()                       // buffer earlier entries until that log is open
 	if err := caddy.Load(config, true); err != nil {
 		return err
 	}
@@ -139,7 +140,7 @@ func (d *dev) run(ctx context.Context) error {
 	return caddy.Stop()
 }
 
-// config is that of a Caddy which serves nothing else.
+// config returns a Caddy configuration that serves only this folder.
 func (d *dev) config() ([]byte, error) {
 	keep, err := filepath.Abs(filepath.Join(d.dir, hidden))
 	if err != nil {
@@ -166,5 +167,5 @@ func (d *dev) config() ([]byte, error) {
 	})
 }
 
-// stamps are those of all files of the folder, and of imported files, which may be outside it.
+// stamps covers all files in the folder, and imported files, which may be outside it.
 func (d *dev) stamps() []watch.Stamp { return append(watch.Below(d.dir), d.imported.Stamps()...) }

@@ -23,7 +23,7 @@ type store interface {
 	Writer() *change.Writer
 }
 
-// apply makes the gateway have what the files list, or shows why not.
+// apply syncs the gateway with the files, or prints the errors.
 func (d *dev) apply(ctx context.Context) {
 	began := time.Now()
 	files, results, changes, err := d.store(ctx)
@@ -49,7 +49,7 @@ func (d *dev) apply(ctx context.Context) {
 	d.applied = true
 	summary := "no changes to apply"
 	for i, r := range results.Each {
-		if r.Changed || first { // at first, all that is served is new to the reader
+		if r.Changed || first { // the first time, list everything
 			fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Green, told(changes[i], r.Created || first)))
 			summary = fmt.Sprintf("applied in %d ms", time.Since(began).Milliseconds())
 		}
@@ -57,7 +57,7 @@ func (d *dev) apply(ctx context.Context) {
 	gray(summary)
 }
 
-// store changes what differs from the files, all or nothing.
+// store atomically applies the differences between the files and the store.
 func (d *dev) store(ctx context.Context) (files manifest.Files, results change.Results, changes []change.Change, err error) {
 	reader := manifest.Reader{Env: os.LookupEnv, Listed: d.env, Watch: d.imported.Add} //nolint:forbidigo // secrets may refer to it
 	if files, err = reader.Read([]string{d.dir}); err != nil {
@@ -78,8 +78,8 @@ func (d *dev) store(ctx context.Context) (files manifest.Files, results change.R
 	return files, results, changes, files.Resources.Locate(err)
 }
 
-// changesTo are what makes requests be routed by these resources alone. What modules write, and what belongs
-// to it, stays.
+// changesTo returns the changes after which only these resources determine routing. Data that modules write, and the
+// resources it belongs to, are kept.
 func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Change, err error) {
 	listed := map[resource.Key]bool{}
 	for _, r := range resources {
@@ -112,7 +112,7 @@ func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Cha
 	return changes, err
 }
 
-// told is a change for people.
+// told formats a change for display.
 func told(c change.Change, created bool) string {
 	key := c.Target()
 	text := key.Kind + " " + key.Name

@@ -14,13 +14,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
 )
 
-// screen is where everything is shown that happens, one thing after the other.
+// screen serializes all terminal output.
 type screen struct {
 	out   io.Writer
 	style codeframe.Style
 
 	mu        sync.Mutex
-	resources manifest.Resources // that mistakes are about
+	resources manifest.Resources // for locating errors
 	failure   string             // what was shown last, if it was an error
 }
 
@@ -32,10 +32,10 @@ func (s *screen) print(text string) {
 	fmt.Fprintln(s.out, text)
 }
 
-// logOutput is the name of the log that the screen is.
+// logOutput is the name of the log writer module that prints to the screen.
 const logOutput = "dgate_dev"
 
-// logWriter is the log of a Caddy, for people.
+// logWriter prints Caddy's JSON log in human-readable form.
 type logWriter struct{ screen *screen }
 
 // CaddyModule implements [caddy.Module].
@@ -54,7 +54,7 @@ func (w logWriter) OpenWriter() (io.WriteCloser, error) { return w, nil }
 // Close implements [io.Closer].
 func (logWriter) Close() error { return nil }
 
-// entry is a line of the log, as far as it matters.
+// entry holds the relevant fields of a log line.
 type entry struct {
 	Level    string  `json:"level"`
 	Logger   string  `json:"logger"`
@@ -75,7 +75,7 @@ type entry struct {
 	} `json:"dgate"`
 }
 
-// Write takes one line.
+// Write handles one log line.
 func (w logWriter) Write(line []byte) (int, error) {
 	var e entry
 	if err := json.Unmarshal(line, &e); err != nil {
@@ -88,7 +88,7 @@ func (w logWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// entry writes what an author wants to see. mu is held.
+// entry prints a log entry if it is relevant to a module author. The caller holds mu.
 func (s *screen) entry(e entry) {
 	module, ofModule := strings.CutPrefix(e.Logger, "dgate.module.")
 	text := e.Msg
@@ -101,14 +101,14 @@ func (s *screen) entry(e entry) {
 	s.failure = ""
 	switch {
 	case strings.HasPrefix(e.Logger, "http.log.access"):
-		if strings.Contains(before, e.DGate.Reason) { // it is in the lines above
+		if strings.Contains(before, e.DGate.Reason) { // already printed above
 			e.DGate.Reason = ""
 		}
 		s.request(e)
 	case ofModule && e.Error == "":
 		_, name, _ := strings.Cut(module, ".")
 		s.console(e.Level, name, text)
-	case before != "" && strings.Contains(before, text): // the server tells what the module has told
+	case before != "" && strings.Contains(before, text): // the server repeats the module's error
 	case e.Level == "error":
 		located("error", text, s.resources.Places()).write(s.out, s.style)
 		s.failure = text
@@ -117,7 +117,7 @@ func (s *screen) entry(e entry) {
 
 var levelColors = map[string]string{"debug": codeframe.Gray, "warn": codeframe.Yellow, "error": codeframe.Red}
 
-// console writes what a module has written to its console.
+// console prints a module's console output.
 func (s *screen) console(level, name, text string) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")

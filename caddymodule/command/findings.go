@@ -17,18 +17,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
 )
 
-// finding is a mistake or a warning.
+// finding is an error or a warning.
 type finding struct {
 	// Level is error or warning.
 	Level string `json:"level"`
-	// File, Line and Column are the place, counted from 1. They are absent if they are not known.
+	// File, Line and Column give the 1-based position. They are omitted if unknown.
 	File    string `json:"file,omitempty"`
 	Line    int    `json:"line,omitempty"`
 	Column  int    `json:"column,omitempty"`
 	Message string `json:"message"`
 }
 
-// findingsOf are all warnings about resources, and all mistakes in an error, with their places and in their order.
+// findingsOf returns the warnings and then the individual errors in err, each group sorted by position.
 func findingsOf(resources manifest.Resources, warnings []string, err error) []finding {
 	all, places := []finding{}, resources.Places()
 	for _, text := range warnings {
@@ -63,7 +63,7 @@ func located(level, text string, places manifest.Places) finding {
 	return f
 }
 
-// listed is the place of what a resource file lists, as it is in front of messages; "" if the place is in code.
+// listed returns the position in a resource file as a message prefix, or "" if the position is in module code.
 func (f finding) listed() string {
 	if f.File == "" || f.Column > 0 {
 		return ""
@@ -94,7 +94,7 @@ func (f finding) writeMessage(out io.Writer, style codeframe.Style) {
 	fmt.Fprintln(out, style.Paint(findingColors[f.Level], f.Level+": ")+f.listed()+f.Message)
 }
 
-// write shows a finding, and the lines that it is about.
+// write prints a finding with an excerpt of its source.
 func (f finding) write(out io.Writer, style codeframe.Style) {
 	f.writeMessage(out, style)
 	data, err := os.ReadFile(f.File)

@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/types"
 )
 
-// template has the files of a new project, but for the declarations of this version.
+// template holds the files of a new project, except for this version's type declarations.
 //
 //go:embed template
 var template embed.FS
@@ -25,7 +25,7 @@ const declarations = "dgate.d.ts"
 // ignored is the .gitignore of a project: the data of dev, which includes keys, packages, and secrets.
 const ignored = hidden + "/\nnode_modules/\n.env\n"
 
-// initCommand writes a project that works.
+// initCommand creates a working project.
 func initCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "init <folder>", Short: "Create a project with a module, a route and a test", GroupID: cli.GroupAuthors,
@@ -58,7 +58,7 @@ func initCommand() *cobra.Command {
 	}
 }
 
-// next are the commands that follow.
+// next returns the commands to suggest after init.
 func next(dir string) string {
 	text := "  caddy dgate test\n  caddy dgate dev\n"
 	if filepath.Clean(dir) != "." {
@@ -67,7 +67,7 @@ func next(dir string) string {
 	return text
 }
 
-// writeProject writes all files, or none if one is there.
+// writeProject writes all files, or none if any of them exists.
 func writeProject(dir string) (names []string, err error) {
 	files := map[string][]byte{declarations: []byte(types.Declarations)}
 	entries, err := template.ReadDir("template")
@@ -101,7 +101,7 @@ func writeProject(dir string) (names []string, err error) {
 	return names, nil
 }
 
-// writeNew writes a file that is not there.
+// writeNew writes a file, and fails if it exists.
 func writeNew(name string, data []byte) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) //nolint:gosec // the umask is the user's
 	if err != nil {

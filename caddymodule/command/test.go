@@ -54,7 +54,7 @@ func testCommand() *cobra.Command {
 	return cmd
 }
 
-// tests are the flags of the command.
+// tests holds the flags of the test command.
 type tests struct {
 	moduletest.Runner
 	junit string
@@ -74,7 +74,7 @@ func (t tests) run(cmd *cobra.Command, paths []string) error {
 	return t.once(ctx, cmd.OutOrStdout(), names)
 }
 
-// once runs files.
+// once runs the given test files once.
 func (t tests) once(ctx context.Context, out io.Writer, names []string) error {
 	report := moduletest.Report{Out: out, Style: styleOf(out)}
 	var files []moduletest.File

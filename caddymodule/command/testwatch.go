@@ -15,10 +15,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
 
-// testPause is how often files are looked at. One that has changed is read after the second look.
+// testPause is the interval at which files are polled. A changed file is read after the second poll.
 const testPause = 30 * time.Millisecond
 
-// again runs tests whenever a file changes: those of the file, or all if it has none.
+// again reruns tests whenever files change: only the changed files if they are all test files, and otherwise all
+// tests.
 func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 	folders := foldersOf(paths)
 	seen := watch.Below(folders...)
@@ -50,7 +51,7 @@ func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 	return nil
 }
 
-// foldersOf are the folders whose files tests may use.
+// foldersOf returns the folders whose files tests may use.
 func foldersOf(paths []string) []string {
 	folders := make([]string, len(paths))
 	for i, path := range paths {

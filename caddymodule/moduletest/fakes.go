@@ -25,25 +25,25 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// fakes answer what a gateway sends to others, with functions of the test.
+// fakes serves a gateway's outgoing requests with functions that the test provides.
 type fakes struct {
 	vm     *js.VM
 	inbox  *inbox       // of the VM, whose values other goroutines must not read
 	byName *goja.Object // by service or host
-	failed []failure    // of the loop of the VM
+	failed []failure    // accessed only on the VM's event loop
 
 	mu       sync.Mutex
 	services map[string][]string // by address
 }
 
-// failure is why a fake upstream has not answered.
+// failure records why a fake upstream did not respond.
 type failure struct {
 	error goja.Value
-	own   bool // the test has thrown it
+	own   bool // thrown by the test
 	text  string
 }
 
-// failure takes the first failure for the test, undefined if there is none, and forgets the others.
+// failure returns the first failure as a JavaScript value, or undefined if there is none, and clears the list.
 func (f *fakes) failure() goja.Value {
 	if len(f.failed) == 0 {
 		return goja.Undefined()
@@ -56,7 +56,7 @@ func (f *fakes) failure() goja.Value {
 	return obj
 }
 
-// late is a failure that no request of the test has waited for, such as one of ctx.waitUntil. They are forgotten.
+// late returns the first failure that no test request waited for, such as one in ctx.waitUntil, and clears the list.
 func (f *fakes) late() error {
 	if len(f.failed) == 0 {
 		return nil
@@ -66,7 +66,7 @@ func (f *fakes) late() error {
 	return &js.Error{Kind: js.Reject, Message: "after the response: " + first.text}
 }
 
-// know remembers where services are.
+// know records the addresses of services.
 func (f *fakes) know(all manifest.Resources) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -86,7 +86,7 @@ func (f *fakes) know(all manifest.Resources) {
 	}
 }
 
-// addressOf is what is dialled for a URL.
+// addressOf returns the host:port that is dialed for u.
 func addressOf(u *url.URL) string {
 	port := u.Port()
 	if port == "" {
@@ -98,7 +98,8 @@ func addressOf(u *url.URL) string {
 	return net.JoinHostPort(u.Hostname(), port)
 }
 
-// names are those that a fake for an address may have, the best first: services, the address, the host.
+// names returns the keys under which the fake for an address may be registered, in order of precedence: services, the
+// address, the host.
 func (f *fakes) names(address, service string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -113,7 +114,7 @@ func (f *fakes) names(address, service string) []string {
 	return append(names, address, host)
 }
 
-// answered is what a function of the test has answered.
+// answered is the result of a fake upstream function.
 type answered struct {
 	*fetch.Answer
 	body io.Reader
@@ -124,7 +125,7 @@ type answered struct {
 func (f *fakes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a, err := f.ask(r)
 	if err != nil {
-		panic(http.ErrAbortHandler) // the connection breaks off
+		panic(http.ErrAbortHandler) // abort the connection
 	}
 	maps.Copy(w.Header(), a.Header)
 	w.WriteHeader(a.Status)
@@ -136,7 +137,7 @@ func (f *fakes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// ask has the test answer a request.
+// ask passes a request to the test and waits for its response.
 func (f *fakes) ask(r *http.Request) (answered, error) {
 	content, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -154,7 +155,7 @@ func (f *fakes) ask(r *http.Request) (answered, error) {
 	}
 }
 
-// call calls the function of the test for a request, on the loop of the VM.
+// call invokes the test's fake for a request. It runs on the VM's event loop.
 func (f *fakes) call(r *http.Request, content []byte, done func(answered)) {
 	vm, c := f.vm, offline.ConnOf(r)
 	u := &url.URL{Scheme: "http", Host: r.Host, Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: r.URL.RawQuery}
@@ -202,7 +203,7 @@ func (f *fakes) call(r *http.Request, content []byte, done func(answered)) {
 	)
 }
 
-// find is the function for an address, or nil.
+// find returns the fake for an address, or nil.
 func (f *fakes) find(address, service string) goja.Value {
 	for _, name := range f.names(address, service) {
 		if v := f.byName.Get(name); !native.Missing(v) {
@@ -212,7 +213,7 @@ func (f *fakes) find(address, service string) goja.Value {
 	return nil
 }
 
-// unknown says how to fake what there is no function for.
+// unknown returns the error for an address without a fake, which explains how to add one.
 func (f *fakes) unknown(address string, u *url.URL) error {
 	name := f.names(address, "")[0]
 	if name == address {

@@ -28,7 +28,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
-// file is a file of tests that runs.
+// file is a running test file.
 type file struct {
 	path, dir string
 	env       map[string]string
@@ -38,19 +38,19 @@ type file struct {
 	gateways  []*gateway
 }
 
-// nowhere is what the code of tests itself can connect to.
+// nowhere is the network of the test code itself. It rejects all connections.
 type nowhere struct{}
 
 func (nowhere) Dial(_ context.Context, address string, _ bool) (net.Conn, error) {
 	return nil, fmt.Errorf("tests have no network access: %s; use a gateway's fetch method", address)
 }
 
-// ownState is what the module "dgate/state" says in the code of tests.
+// ownState makes the "dgate/state" module fail in test code.
 func ownState(context.Context) (*change.Writer, error) {
 	return nil, errors.New("a test has no store of its own: use a gateway's, as in gw.state.getDocument(…)")
 }
 
-// engine is what tests run in.
+// engine returns the script engine for tests.
 func (f *file) engine() *js.Engine {
 	data := moduledata.New(ownState, nil)
 	deps := host.Deps{Fetch: fetch.New(fetch.Options{Network: nowhere{}}), Documents: data, Secrets: data, Cache: storage.New(), Limiter: ratelimit.New()}
@@ -78,7 +78,7 @@ func (f *file) load(ctx context.Context, timeout time.Duration) error {
 	return err
 }
 
-// renew replaces a VM that cannot run any more, with the variables of the file and its gateways.
+// renew replaces a VM that can no longer run. The file's variables and gateways are discarded with it.
 func (f *file) renew(ctx context.Context) (err error) {
 	err = f.end(func(*gateway) bool { return true })
 	f.pool.Put(f.vm)
@@ -89,7 +89,7 @@ func (f *file) renew(ctx context.Context) (err error) {
 	return err
 }
 
-// end closes some gateways.
+// end closes the gateways selected by which.
 func (f *file) end(which func(*gateway) bool) error {
 	var errs []error
 	f.gateways = slices.DeleteFunc(f.gateways, func(g *gateway) bool {
@@ -102,7 +102,7 @@ func (f *file) end(which func(*gateway) bool) error {
 	return errors.Join(errs...)
 }
 
-// readSource reads a file, with what it imports from other files and packages.
+// readSource reads a file and bundles its imports from other files and packages.
 func readSource(path string) (source js.Source, err error) {
 	source.Name = filepath.Base(path)
 	if source.Code, err = os.ReadFile(path); err != nil {
@@ -121,13 +121,13 @@ func readSource(path string) (source js.Source, err error) {
 	return source, err
 }
 
-// scope is what tests run under.
+// scope is the VM scope that tests run in.
 type scope struct{}
 
-// Namespace is where tests find the data of a gateway.
+// Namespace returns the namespace in which tests access a gateway's data.
 func (scope) Namespace() string { return "default" }
 
-// list asks the file for its tests.
+// list returns the tests that the file defines.
 func (f *file) list(ctx context.Context) (tests []test.Test, err error) {
 	run := f.vm.Start(ctx, 0, scope{})
 	defer run.End()
@@ -138,7 +138,7 @@ func (f *file) list(ctx context.Context) (tests []test.Test, err error) {
 	return tests, json.Unmarshal([]byte(v.String()), &tests)
 }
 
-// run runs the test with that number. The clock is right again then, and nobody has used up a limit.
+// run runs the test with the given index, after resetting the clock and the rate limits.
 func (f *file) run(ctx context.Context, number int) error {
 	clock.Reset()
 	for _, g := range f.gateways {
@@ -162,7 +162,7 @@ func (f *file) run(ctx context.Context, number int) error {
 	return err
 }
 
-// unawaited is what has failed in promises that the test has not waited for.
+// unawaited returns the unhandled promise rejections of a test.
 func unawaited(run *js.Run) error {
 	var errs []error
 	for _, e := range run.Unhandled() {

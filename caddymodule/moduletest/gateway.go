@@ -29,23 +29,23 @@ var source string
 
 var script = native.NewScript("gateway", source, nil) //nolint:gochecknoglobals // a constant
 
-// gateway is one that a test has made. It is opened when it is first used: files are also loaded to see what tests
-// they have.
+// gateway is a gateway created by a test. It is opened on first use, because files are also loaded just to list their
+// tests.
 type gateway struct {
 	log   *zap.Logger
 	env   map[string]string
-	call  uint64 // of the test that has made it; 0 for the file as a whole
+	call  uint64 // of the test that created it; 0 at the file's top level
 	fakes *fakes
 	back  *offline.Network // what the gateway connects to
-	front *offline.Network // where it answers
+	front *offline.Network // where the test connects to the gateway
 	first resources
 
 	mu   sync.Mutex
 	real *offline.Gateway
-	err  error // why there is none
+	err  error // why real is nil
 }
 
-// newGateway is gateway(resources, options).
+// newGateway implements gateway(resources, options).
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g := &gateway{log: f.log, env: map[string]string{}, call: vm.Call()}
 	maps.Copy(g.env, f.env)
@@ -111,7 +111,7 @@ func (g *gateway) async(vm *js.VM, work func(context.Context, *offline.Gateway) 
 	}, func(*js.VM, struct{}) goja.Value { return goja.Undefined() })
 }
 
-// open returns the gateway, which the first caller makes.
+// open returns the gateway, creating it on the first call.
 func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -134,7 +134,7 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	return real, nil
 }
 
-// writer is for the module "dgate/state" that tests have of the gateway.
+// writer backs gw.state, the test's "dgate/state" module for this gateway.
 func (g *gateway) writer(ctx context.Context) (*change.Writer, error) {
 	real, err := g.open(ctx)
 	if err != nil {
@@ -163,11 +163,11 @@ func (g *gateway) apply(ctx context.Context, real *offline.Gateway, r resources)
 	return real.Apply(ctx, all)
 }
 
-// ServeHTTP answers the requests of the test.
+// ServeHTTP serves the test's requests.
 func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	real, err := g.open(r.Context())
 	if err != nil {
-		panic(http.ErrAbortHandler) // the test knows: it has opened the gateway before
+		panic(http.ErrAbortHandler) // the test already got the error when it opened the gateway
 	}
 	if offline.ConnOf(r).Secure {
 		r.TLS = &tls.ConnectionState{Version: tls.VersionTLS13, HandshakeComplete: true, ServerName: r.Host}

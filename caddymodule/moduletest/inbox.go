@@ -10,7 +10,7 @@ import (
 // inbox lets other goroutines run functions on the loop of a VM, as long as a test runs there.
 type inbox struct {
 	vm   *js.VM
-	call uint64 // of the test that it is open for
+	call uint64 // of the current test
 
 	mu      sync.Mutex
 	ctx     context.Context //nolint:containedctx // of the test
@@ -24,7 +24,7 @@ func inboxOf(vm *js.VM) *inbox {
 	return vm.Value(inboxKey{}, func(vm *js.VM) any { return &inbox{vm: vm} }).(*inbox) //nolint:forcetypeassert // it is made here
 }
 
-// open readies the inbox for the test that runs.
+// open prepares the inbox for the current test.
 func (b *inbox) open() {
 	if b.call == b.vm.Call() {
 		return
@@ -34,7 +34,8 @@ func (b *inbox) open() {
 	b.call, b.ctx, b.wake, b.waiting = b.vm.Call(), b.vm.Context(), b.vm.Pending(), nil
 }
 
-// post has fn run on the loop. The context ends with the test: then fn may never run.
+// post schedules fn on the event loop. The returned context is canceled when the test ends, after which fn may never
+// run.
 func (b *inbox) post(fn func()) context.Context {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// pipe is a body that a test writes. Writing never waits: the test may be the one to read it in the end.
+// pipe is a body that a test writes. Writes never block, because the test itself may be the reader.
 type pipe struct {
 	mu    sync.Mutex
 	more  *sync.Cond
@@ -27,7 +27,7 @@ func newPipe() *pipe {
 	return p
 }
 
-// fill writes an answer that the script makes, on the loop of the VM.
+// fill pumps a script-generated response body into the pipe. It runs on the VM's event loop.
 func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
 	sent := a.Pump(vm, func(data []byte) error {
 		p.add(data, nil)

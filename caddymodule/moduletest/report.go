@@ -17,17 +17,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
 )
 
-// Report writes results for people.
+// Report prints human-readable results.
 type Report struct {
 	Out io.Writer
-	// Style is how Out can look.
+	// Style sets the colors and width for Out.
 	Style codeframe.Style
 
 	passed, failed, skipped int
 	took                    time.Duration
 }
 
-// File writes what became of a file.
+// File prints the results of one file.
 func (r *Report) File(f File) {
 	fmt.Fprintln(r.Out, f.Path)
 	r.took += f.Took
@@ -57,7 +57,7 @@ func (r *Report) File(f File) {
 	r.lines(f.Lines, f.Err != nil)
 }
 
-// End writes the sum.
+// End prints the summary.
 func (r *Report) End() {
 	var parts []string
 	for _, part := range []struct {
@@ -71,10 +71,10 @@ func (r *Report) End() {
 	fmt.Fprintf(r.Out, "\n%s in %s\n", strings.Join(parts, ", "), short(r.took))
 }
 
-// Failed tells whether anything has.
+// Failed reports whether any test or file failed.
 func (r *Report) Failed() bool { return r.failed > 0 }
 
-// Empty tells whether there was no test.
+// Empty reports whether there were no tests.
 func (r *Report) Empty() bool { return r.failed+r.passed+r.skipped == 0 }
 
 func short(d time.Duration) string {
@@ -86,7 +86,7 @@ func short(d time.Duration) string {
 
 const indent = "      "
 
-// failure writes why a test has failed, and the code around the place.
+// failure prints a test's error with a source excerpt.
 func (r *Report) failure(path string, err error) {
 	failures := js.Errors(err)
 	if len(failures) == 0 {
@@ -104,7 +104,7 @@ func (r *Report) failure(path string, err error) {
 	}
 }
 
-// text writes a message. What it compares is coloured.
+// text prints a message, coloring the lines of a diff.
 func (r *Report) text(message string) {
 	for line := range strings.Lines(strings.TrimRight(message, "\n")) {
 		line = strings.TrimRight(line, "\n")
@@ -118,7 +118,7 @@ func (r *Report) text(message string) {
 	}
 }
 
-// frame writes the lines around a place in a file.
+// frame prints the lines around a position in a file.
 func (r *Report) frame(file string, line, column int) {
 	var b bytes.Buffer
 	style := r.Style
@@ -133,7 +133,7 @@ func (r *Report) frame(file string, line, column int) {
 	}
 }
 
-// lines writes what was logged. Reasons help only where a test has failed.
+// lines prints log output. Gateway errors are shown only for failed tests.
 func (r *Report) lines(all []Line, failed bool) {
 	for _, line := range all {
 		if line.Reason && !failed {
@@ -149,14 +149,14 @@ func (r *Report) lines(all []Line, failed bool) {
 	}
 }
 
-// ErrNone is why nothing was tested.
+// ErrNone means that no tests were found.
 var ErrNone = errors.New("no tests were found")
 
-// Line is what a module or a test has written to its console, or why the gateway has not served a request.
+// Line is console output from a module or test, or the reason why the gateway failed a request.
 type Line struct {
 	Source string // the module, if it is from one
 	Text   string
-	Reason bool // it is not from a console
+	Reason bool // a gateway error, not console output
 }
 
 // takeLines returns the lines that were logged since the last call.

@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 )
 
-// resources are what a test gives a gateway: resource files, and the same as objects.
+// resources holds the resources that a test passes to a gateway, as files or inline objects.
 type resources struct {
 	file   *file
 	files  []string
@@ -24,7 +24,7 @@ type resources struct {
 	env    map[string]string
 }
 
-// read reads an argument: one of both, or a list.
+// read parses an argument: a file name, an object, or an array of these.
 func (f *file) read(vm *js.VM, v goja.Value, env map[string]string) resources {
 	r := resources{file: f, env: env}
 	if native.TypeName(v) == "Array" {
@@ -55,8 +55,8 @@ func (r *resources) add(vm *js.VM, v goja.Value) {
 	r.inline = append(r.inline, encodePayloads(data))
 }
 
-// encodePayloads makes base64 of the code of modules, which may be plain text in a test. Wrong lists are for the
-// reader to refuse.
+// encodePayloads base64-encodes module code, which tests may give as plain text. Malformed lists are left for the
+// manifest reader to reject.
 func encodePayloads(data []byte) []byte {
 	var lists map[string]json.RawMessage
 	var modules []map[string]json.RawMessage
@@ -76,7 +76,7 @@ func encodePayloads(data []byte) []byte {
 	return jsonOf(lists)
 }
 
-// jsonOf is the JSON of what has been JSON before.
+// jsonOf marshals a value that came from JSON, which cannot fail.
 func jsonOf(v any) json.RawMessage {
 	data, err := json.Marshal(v)
 	if err != nil {
@@ -85,7 +85,7 @@ func jsonOf(v any) json.RawMessage {
 	return data
 }
 
-// load reads the files. Variables are those of the test.
+// load reads the resources, using the test's environment variables.
 func (r resources) load() (all manifest.Resources, err error) {
 	var errs []error
 	read := func(reader manifest.Reader, patterns ...string) (manifest.Resources, error) {

@@ -1,5 +1,5 @@
-// Package moduletest runs the tests of modules: files that import "dgate/test". They run in the script engine, and ask
-// gateways of the package offline. Nothing leaves the process.
+// Package moduletest runs module tests, which are files that import "dgate/test". They run in the script engine
+// against gateways from package offline, with no network access.
 package moduletest
 
 import (
@@ -19,17 +19,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/test"
 )
 
-// Runner runs files of tests, one after the other: they share the clock.
+// Runner runs test files sequentially, because they share the clock.
 type Runner struct {
-	// Filter is a part of the names of the tests to run. Default: all.
+	// Filter selects the tests whose names contain it. Default: all.
 	Filter string
 	// Timeout is how long one test may take.
 	Timeout time.Duration
-	// Env are the variables of every gateway. Its option env takes precedence.
+	// Env holds the environment variables of every gateway. A gateway's env option takes precedence.
 	Env map[string]string
 }
 
-// Result is what became of a test.
+// Result is the result of one test.
 type Result struct {
 	Name    string
 	Skipped bool
@@ -38,7 +38,7 @@ type Result struct {
 	Took    time.Duration
 }
 
-// File is what became of a file.
+// File is the result of one test file.
 type File struct {
 	Path  string
 	Tests []Result
@@ -86,7 +86,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 // isTest matches the names of files with tests.
 var isTest = regexp.MustCompile(`(?i)\.test\.([cm]?[jt]s|[jt]sx)$`)
 
-// Find lists the files of tests that there are below folders. Files that are named are taken as they are.
+// Find lists the test files under the given folders. Paths of files are included whatever their names.
 func Find(paths []string) (files []string, err error) {
 	for _, path := range paths {
 		err := filepath.WalkDir(path, func(name string, d fs.DirEntry, err error) error {
@@ -114,7 +114,7 @@ func Find(paths []string) (files []string, err error) {
 	return slices.Compact(files), nil
 }
 
-// None says why there was no test to run in files.
+// None returns an error that explains why the files had no tests to run.
 func None(files []string, filter string) error {
 	if filter != "" {
 		return fmt.Errorf("%w whose names contain %q", ErrNone, filter)

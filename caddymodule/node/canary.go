@@ -47,7 +47,7 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	}
 }
 
-// abort ends the canary for all nodes. Of several that want to, one does it, and reports it.
+// abort ends the canary on all nodes. If several nodes try, only one succeeds and reports it.
 func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason string, outdated bool) {
 	n := p.node
 	first, err := n.Writer().AbortCandidate(ctx, rec.ID, reason, outdated)

@@ -12,29 +12,29 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
 
-// candidateSubject is what nodes tell each other about a candidate: what each has counted.
+// candidateSubject is the subject under which nodes exchange their counts for a candidate.
 const candidateSubject = "candidate"
 
-// countsPause is how often they do so.
+// countsPause is the interval between these messages.
 const countsPause = time.Second
 
 type nodeCounts struct {
 	Candidate string           `json:"candidate"` // its ID
-	Final     bool             `json:"final"`     // nothing more will come
+	Final     bool             `json:"final"`     // the counts will not change
 	Counts    candidate.Counts `json:"counts"`
 
 	heard time.Time
 }
 
-// peerCounts has what the other nodes have told last.
+// peerCounts holds the latest counts from other nodes.
 type peerCounts struct {
 	mu   sync.Mutex
-	last map[newsKey]nodeCounts
+	last map[countsKey]nodeCounts
 }
 
-type newsKey struct{ node, candidate string }
+type countsKey struct{ node, candidate string }
 
-// hear takes in what another node tells.
+// hear records the counts sent by another node.
 func (n *peerCounts) hear(from string, message []byte) error {
 	c := nodeCounts{heard: time.Now()}
 	if err := json.Unmarshal(message, &c); err != nil {
@@ -43,9 +43,9 @@ func (n *peerCounts) hear(from string, message []byte) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.last == nil {
-		n.last = map[newsKey]nodeCounts{}
+		n.last = map[countsKey]nodeCounts{}
 	}
-	n.last[newsKey{from, c.Candidate}] = c
+	n.last[countsKey{from, c.Candidate}] = c
 	return nil
 }
 
@@ -53,12 +53,12 @@ func (n *peerCounts) hear(from string, message []byte) error {
 func (n *peerCounts) prune(table *gateway.Table) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	maps.DeleteFunc(n.last, func(key newsKey, c nodeCounts) bool {
+	maps.DeleteFunc(n.last, func(key countsKey, c nodeCounts) bool {
 		return table.Candidate(key.candidate) == nil && time.Since(c.heard) > time.Minute
 	})
 }
 
-// Candidate reports how the newest candidate does on all nodes; nil if there is none.
+// Candidate returns the newest candidate's results across all nodes, or nil if there is none.
 func (n *Node) Candidate() *candidate.Report {
 	all := n.Gateway.Table().Candidates()
 	if len(all) == 0 {
@@ -67,7 +67,7 @@ func (n *Node) Candidate() *candidate.Report {
 	return n.report(all[len(all)-1])
 }
 
-// CandidateReport reports how a candidate does on all nodes; nil if this node does not have it.
+// CandidateReport returns a candidate's results across all nodes, or nil if this node does not have it.
 func (n *Node) CandidateReport(id string) *candidate.Report {
 	if t := n.Gateway.Table().Candidate(id); t != nil {
 		return n.report(t)
@@ -88,7 +88,7 @@ func (n *Node) report(t *gateway.Candidate) *candidate.Report {
 	n.peerCounts.mu.Lock()
 	defer n.peerCounts.mu.Unlock()
 	for _, other := range n.Store.Others() {
-		told, ok := n.peerCounts.last[newsKey{other, rec.ID}]
+		told, ok := n.peerCounts.last[countsKey{other, rec.ID}]
 		if !ok || over && !told.Final {
 			r.Missing = append(r.Missing, other)
 		}
@@ -120,11 +120,11 @@ func (n *Node) followCandidates(ctx context.Context) {
 		if _, _, err := changes.Next(ctx); err != nil {
 			return
 		}
-		_ = n.Gateway.Live(ctx, n.Store.DB().Changelog().LatestIndex) // what cannot be compiled is told elsewhere
+		_ = n.Gateway.Live(ctx, n.Store.DB().Changelog().LatestIndex) // compile errors are reported elsewhere
 	}
 }
 
-// followCandidate tells the others what this node counts, and steers a canary, until the candidate has ended.
+// followCandidate broadcasts this node's counts, and steers a canary, until the candidate ends.
 func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 	id := t.Record.ID
 	defer n.Gateway.EndRehearsal(id)
@@ -174,7 +174,7 @@ func finished(t *gateway.Candidate) bool {
 	return t.Tally.Idle()
 }
 
-// tellAll tells all other nodes, and whether they have heard it.
+// tellAll sends counts to all other nodes, and reports whether all of them received the message.
 func (n *Node) tellAll(ctx context.Context, c nodeCounts) bool {
 	message, err := json.Marshal(c)
 	if err != nil {

@@ -19,35 +19,35 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// Settings are what a configuration can change of a running node.
+// Settings are the options of a node that can change while it runs.
 type Settings struct {
 	// ManualSchedules keeps scheduled modules from running by themselves. It is read when the node starts.
 	ManualSchedules bool
 	Logger          *zap.Logger
-	// Fetch is where scripts may connect to.
+	// Fetch restricts the destinations of scripts.
 	Fetch fetch.Policy
-	// Network is what scripts, services and policies connect to instead of the network. Default: the network.
+	// Network, if set, replaces the real network for scripts, services and policies.
 	Network fetch.Network
 	// LookupEnv reads the environment for scripts. Default: [os.LookupEnv].
 	LookupEnv func(name string) (value string, ok bool)
 	Gateway   gateway.Options
-	// Purge removes answers from caches as another node has asked; nil means all.
+	// Purge applies a cache purge from another node. A nil argument purges all responses.
 	Purge func(what []byte)
-	// KEKs are the keys of the configuration that others are encrypted with.
+	// KEKs are the configured key-encryption keys.
 	KEKs []*keyring.KEK
-	// Certificates are limits, or nil for the defaults.
+	// Certificates holds the issuance limits, or is nil for the defaults.
 	Certificates *certs.Certificates
 	// Backup schedules backups, unless it is the zero value.
 	Backup backup.Options
-	// Cluster is nil for a node on its own.
+	// Cluster is nil for a standalone node.
 	Cluster *raftstorage.Cluster
 }
 
-// Config is a configuration of Caddy that a node runs with.
+// Config is a Caddy configuration that a node runs with.
 type Config struct {
-	// Settings must be there before the configuration is taken over.
+	// Settings must be set before the configuration is applied.
 	Settings
-	// Certs are what its sites say about certificates.
+	// Certs exposes the certificate settings of its sites.
 	Certs *certs.Config
 
 	node   *Node
@@ -56,7 +56,8 @@ type Config struct {
 	began  atomic.Bool // all apps of the configuration have started
 }
 
-// NewConfig makes the configuration that ctx is of known to the node, without changing anything.
+// NewConfig returns the Config for ctx and registers its metrics and event handlers. It does not change the node's
+// settings.
 func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 	if err := ctx.GetMetricsRegistry().Register(n.metrics); err != nil {
 		return nil, err
@@ -75,21 +76,22 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 	return c, err
 }
 
-// Handle implements [caddyevents.Handler]: the configuration has started as a whole, or is about to stop.
+// Handle implements [caddyevents.Handler]. It is called when the whole configuration has started, and when it is
+// about to stop.
 func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 	if event.Name() == "started" {
 		c.began.Store(true)
 		c.node.Backups.Configure(c.Backup) // not before: a configuration that fails must not delete backups
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
-		time.AfterFunc(c.goodbyeDelay(), c.node.goodbye) // meanwhile Caddy waits for its requests, for as long as they take
+		time.AfterFunc(c.goodbyeDelay(), c.node.goodbye) // meanwhile Caddy drains its requests, which may take indefinitely
 	}
 	return nil
 }
 
-// Prepare takes over what the store must be opened with, unless a configuration has started already:
-// what is provisioned may open it before its configuration starts. If it is open, what is provisioned may read
-// certificates that only the new configuration has the key for.
+// Prepare applies the settings needed to open the store, unless a configuration has already started, because a module
+// may open the store during provisioning. If the store is open, it adds the configuration's keys instead: a module
+// being provisioned may read certificates that only those keys decrypt.
 func (n *Node) Prepare(c *Config) error {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
@@ -103,7 +105,7 @@ func (n *Node) Prepare(c *Config) error {
 	return n.Store.Configure(c.Cluster)
 }
 
-// Configure takes a configuration over. If that cannot be, the one before goes on.
+// Configure applies a configuration. On error, the previous one stays in effect.
 func (n *Node) Configure(c *Config) error {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
@@ -119,9 +121,8 @@ func (n *Node) Configure(c *Config) error {
 // Running reports whether a configuration has started, so that another one is a reload.
 func (n *Node) Running() bool { return n.config() != nil }
 
-// config is the newest configuration whose apps have all started, and that goes on; nil if there is none.
-// What the node does by itself, it does for this one. One that Caddy gives up after that, because
-// something else of it has failed, leaves its place to the one before.
+// config returns the newest active configuration whose apps have all started, or nil. The node's background work uses
+// it. If Caddy abandons that configuration because of a later error, the previous one takes over.
 func (n *Node) config() *Config {
 	for _, c := range slices.Backward(*n.configs.Load()) {
 		if c.began.Load() && c.ctx.Err() == nil {
@@ -131,8 +132,8 @@ func (n *Node) config() *Config {
 	return nil
 }
 
-// Unconfigure forgets a configuration that has ended. If it was the newest, it has failed to start,
-// and the one before goes on.
+// Unconfigure removes a configuration that has ended. If it was the newest, it failed to start, and the previous one
+// is restored.
 func (n *Node) Unconfigure(c *Config) {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
@@ -146,27 +147,27 @@ func (n *Node) Unconfigure(c *Config) {
 	}
 	n.Backups.Configure(rest[len(rest)-1].Backup)
 	n.Certs.Wake()
-	if n.Open() { // its keys may encrypt what the one before has to read after a restart
+	if n.Open() { // c's keys may have encrypted data that the previous configuration needs after a restart
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		n.Unlock(ctx)
 	}
 }
 
-// Use makes the node run with settings. The cluster is what can fail.
+// Use applies settings to the node. Only the cluster settings can cause an error.
 func (n *Node) Use(s *Settings) error {
 	if err := n.Store.Configure(s.Cluster); err != nil {
 		return err
 	}
 	n.settings.Store(s)
 	n.serving.Store(false) // a new join list may change it; the next request checks
-	n.guard()
+	n.configureFetch()
 	n.Gateway.Configure(s.Gateway)
 	n.Certs.Configure(s.Certificates)
 	return nil
 }
 
-// logger is that of the configuration that runs.
+// logger returns the logger of the running configuration.
 func (n *Node) logger() *zap.Logger { return n.settings.Load().Logger }
 
 var _ caddyevents.Handler = (*Config)(nil)

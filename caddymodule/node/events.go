@@ -7,12 +7,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// changeEvent is what each applied change of a resource is announced as, to the handlers that the
-// configuration has for it.
+// changeEvent is the Caddy event emitted for each applied resource change.
 const changeEvent = "dgate.change_applied"
 
-// announce runs the handlers of the configuration for a change, one after the other. Values of
-// resources are not part of it: an event goes to logs and commands.
+// announce emits the events for a change, running their handlers sequentially. Events omit resource values, because
+// they end up in logs and commands.
 func (c *Config) announce(change state.Change, version uint64) {
 	if !c.events.ShouldEmit(changeEvent) {
 		return
@@ -35,9 +34,8 @@ func eventData(key resource.Key, index uint64, deleted bool) map[string]any {
 	}
 }
 
-// announceAll announces what is applied after sub was made, until the node is closed. It reads the
-// feed of changes at the pace of the handlers and holds up nobody else; handlers that fall behind by
-// more than what the feed keeps miss events.
+// announceAll emits events for the changes on sub until the node is closed. It reads the change feed at the pace of
+// the handlers and blocks nothing else; handlers that fall further behind than the feed retains miss events.
 func (n *Node) announceAll(ctx context.Context, sub *state.Subscription) {
 	defer close(n.announced)
 	for {

@@ -9,11 +9,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// exitTimeout bounds what a node does for the others before it ends.
+// exitTimeout bounds a node's cluster operations at shutdown.
 const exitTimeout = 5 * time.Second
 
-// goodbye hands the lead over, or leaves the cluster, when Caddy exits. It is done once, before the store is
-// closed for good.
+// goodbye transfers leadership, or leaves the cluster, when Caddy exits. It runs once, before the store is finally
+// closed.
 func (n *Node) goodbye() {
 	n.parting.Do(func() {
 		s := n.settings.Load()
@@ -47,9 +47,9 @@ func (c *Config) goodbyeDelay() time.Duration {
 	return 0
 }
 
-// closeAtExit closes the node last of all, if the process ends: Caddy gives the locks of certmagic back
-// when all configurations are gone, and the other nodes of a cluster are not to wait for them. It is
-// false if the process does not end.
+// closeAtExit defers closing the node to the very end if the process is exiting, and reports whether it is. Caddy
+// releases CertMagic's locks only after all configurations have stopped, and other nodes should not have to wait for
+// those locks.
 func (n *Node) closeAtExit() bool {
 	if !caddy.Exiting() {
 		return false

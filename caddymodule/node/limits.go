@@ -23,10 +23,10 @@ func (n *Node) startLimits(ctx context.Context) {
 		ratelimit.RecordPositions(n.Limiter, n.Gateway.Table())
 	}
 	if mixed {
-		n.unlocking.Go(func() { n.followUpgrade(ctx) })
+		n.background.Go(func() { n.followUpgrade(ctx) })
 	}
-	n.unlocking.Go(func() { keep(ctx) })
-	n.unlocking.Go(func() { n.Limiter.Share(ctx, others{n.Store, limitsSubject}) })
+	n.background.Go(func() { keep(ctx) })
+	n.background.Go(func() { n.Limiter.Share(ctx, others{n.Store, limitsSubject}) })
 }
 
 // mixed reports whether some member may count rate limits by their position.

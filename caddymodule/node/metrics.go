@@ -11,14 +11,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// metrics show what a node counts. They outlive configurations, as the node does; each
-// configuration has a registry of its own to show them in.
+// metrics exposes a node's counters. Like the node, it outlives configurations, each of which adds it to its own
+// registry.
 //
-// Labels are names of resources, and what is known beforehand: never anything that clients send.
+// Label values are resource names or come from fixed sets, never from client input.
 type metrics struct {
 	node     *Node
-	registry *prometheus.Registry // with these and no others
-	descs    descs                // of what follows, and of store
+	registry *prometheus.Registry // holds only these metrics
+	descs    descs                // of the fields below, including store
 	store    storeMetrics
 	canaries canaryMetrics
 	backups  backupMetrics
@@ -36,7 +36,7 @@ type metrics struct {
 	limits, evictions          *prometheus.Desc
 }
 
-// descs describe metrics that are read from elsewhere when they are asked for.
+// descs describes the metrics whose values are read at scrape time.
 type descs []*prometheus.Desc
 
 func (d *descs) add(name, help string, labels ...string) *prometheus.Desc {
@@ -83,7 +83,7 @@ func newMetrics(n *Node) *metrics {
 	return m
 }
 
-// Metrics are those of the node and no others.
+// Metrics returns a gatherer with only this node's metrics.
 func (n *Node) Metrics() prometheus.Gatherer { return n.metrics.registry }
 
 // failed counts a failure of a script.
@@ -102,8 +102,7 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	m.node.Certs.Describe(out)
 }
 
-// Collect implements [prometheus.Collector]. A resource has no series before it is first used, nor
-// any more when it is gone.
+// Collect implements [prometheus.Collector]. A resource has series only from its first use until it is deleted.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	g := m.node.Gateway
 	for name, s := range g.Routes() {
@@ -181,7 +180,7 @@ func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metri
 	return prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 }
 
-// truth is a bool as Prometheus has them.
+// truth converts a bool to a gauge value.
 func truth(b bool) float64 {
 	if b {
 		return 1
@@ -191,8 +190,7 @@ func truth(b bool) float64 {
 
 var _ prometheus.Collector = (*metrics)(nil)
 
-// clusterMetrics are what a node knows about its cluster without asking anybody. Each node tells
-// of itself.
+// clusterMetrics reports a node's local view of its cluster, without contacting other nodes.
 type clusterMetrics struct {
 	leads, led, term, members, tolerance, member *prometheus.Desc
 }

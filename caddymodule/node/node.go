@@ -1,6 +1,6 @@
-// Package node is what a process has of DGate while configurations of Caddy come and go: the store, the
-// gateway, the certificates of domains. The apps and the modules of a configuration find it by the
-// directory of its data, see [Acquire], and have it run with their settings, see [Config].
+// Package node holds the DGate state that outlives Caddy configurations: the store, the gateway and the certificates
+// of domains. A configuration's apps and modules look the node up by its data directory (see [Acquire]) and apply
+// their settings to it (see [Config]).
 package node
 
 import (
@@ -39,7 +39,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// How long a script or a reload waits for the store, and how long that may take to close.
+// Timeouts for a script or a reload that waits for the store, and for closing the store.
 const (
 	StartTimeout = 30 * time.Second
 	stopTimeout  = 10 * time.Second
@@ -51,17 +51,17 @@ type Node struct {
 	Store *raftstorage.Node
 	// Keys encrypt secrets.
 	Keys *keyring.Keyring
-	// Gateway routes requests by what is stored.
+	// Gateway routes requests according to the stored resources.
 	Gateway *gateway.Gateway
-	// Certs knows the certificates of domains.
+	// Certs manages the certificates of domains.
 	Certs *certs.Keeper
-	// Storage is the certificate storage that is in the store.
+	// Storage is the certificate storage backed by the store.
 	Storage *Storage
 	// Fetch makes the requests of scripts.
 	Fetch *fetch.Client
-	// Data is what scripts and policies read and write.
+	// Data gives scripts and policies access to stored data.
 	Data *moduledata.Data
-	// Limiter counts for rate limits. Only the nodes of [Acquire] share that of the process.
+	// Limiter holds the rate limit counters. Only nodes from [Acquire] share the process-wide limiter.
 	Limiter *ratelimit.Limiter
 	// PolicyValues holds what policies keep across reloads, such as the keys of identity providers.
 	PolicyValues sync.Map
@@ -69,13 +69,13 @@ type Node struct {
 	Stats *traffic.Reporter
 	// Backups writes the scheduled backups.
 	Backups *backup.Scheduler
-	// Ready is closed when there is a table to route by.
+	// Ready is closed once the first routing table is built.
 	Ready chan struct{}
 
 	serving    atomic.Bool // see CheckServing
 	key        Key
-	process    string     // tells it from others in records
-	guarding   sync.Mutex // held while the rules of Fetch change
+	process    string     // identifies this process in stored records
+	fetchMu    sync.Mutex // held while the rules of Fetch change
 	metrics    *metrics
 	peerCounts peerCounts
 	settings   atomic.Pointer[Settings] // those of the newest configuration that has started
@@ -89,14 +89,14 @@ type Node struct {
 	cancel   context.CancelFunc
 	followed chan struct{} // closed when Follow has returned
 
-	endSchedules func() // and wait until it is stored how the runs have ended
+	endSchedules func() // also waits until the results of the runs are stored
 
-	announced chan struct{}  // closed when announceAll has returned
-	unlocking sync.WaitGroup // the watch over keys and purges, and what tells of rate limits
-	parting   sync.Once      // of goodbye
+	announced  chan struct{}  // closed when announceAll has returned
+	background sync.WaitGroup // goroutines for keys, purges, rate limits, statistics, backups and candidates
+	parting    sync.Once      // of goodbye
 }
 
-// New makes a node without opening anything.
+// New returns a node without opening anything.
 func New(key Key) *Node { return newNode(key, ratelimit.New()) }
 
 func newNode(key Key, limiter *ratelimit.Limiter) *Node {
@@ -143,16 +143,16 @@ func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	return gateway.New(o, gateway.Options{Logger: zap.NewNop()})
 }
 
-// Writer is what changes resources.
+// Writer returns a writer for changing resources.
 func (n *Node) Writer() *change.Writer {
 	return &change.Writer{Store: n.measured(), Code: check.Changes{Gateway: n.Gateway}, Sealer: n.Keys, Needs: handlers.SecretNeeds}
 }
 
-// measured is the store for those who change it.
+// measured returns the store, instrumented with metrics for writes.
 func (n *Node) measured() measuredStore { return measuredStore{n.Store, &n.metrics.store} }
 
-// kekSource says where the keys of a node come from. What is kept in memory has a key
-// that is forgotten together with it, beside those of the configuration.
+// kekSource returns the source of the node's key-encryption keys. An in-memory store has an ephemeral key in addition
+// to the configured ones.
 func (n *Node) kekSource() keyring.Source {
 	if n.key.Memory {
 		own := keyring.NewKEK()
@@ -166,16 +166,17 @@ func (n *Node) kekSource() keyring.Source {
 	}
 }
 
-// envKey is where a context has the names that are allowed while a configuration is provisioned:
-// its scripts are tried before the node is configured.
+// envKey is the context key for the environment variables allowed during provisioning, when scripts are validated
+// before the node is configured.
 type envKey struct{}
 
-// WithEnv is for provisioning: scripts that are tried under its context see these variables.
+// WithEnv exposes the named environment variables to scripts validated under the returned context. It is for
+// provisioning.
 func WithEnv(ctx context.Context, names []string) context.Context {
 	return context.WithValue(ctx, envKey{}, names)
 }
 
-// env is what scripts see of the environment.
+// env returns the environment variables visible to scripts.
 func (n *Node) env(ctx context.Context) map[string]string {
 	settings := n.settings.Load()
 	names, ok := ctx.Value(envKey{}).([]string)
@@ -195,7 +196,7 @@ func (n *Node) env(ctx context.Context) map[string]string {
 	return env
 }
 
-// Open tells whether the store is open.
+// Open reports whether the store is open.
 func (n *Node) Open() bool {
 	select {
 	case <-n.Ready:
@@ -205,8 +206,8 @@ func (n *Node) Open() bool {
 	}
 }
 
-// Opened is the writer for scripts, which may be the first to need the store. When one of them has
-// to wait no longer, others may still.
+// Opened returns the writer for scripts, opening the store if necessary. Canceling ctx does not abort the opening,
+// since other callers may still be waiting.
 func (n *Node) Opened(ctx context.Context) (*change.Writer, error) {
 	if n.Open() {
 		return n.Writer(), nil
@@ -245,14 +246,13 @@ func (n *Node) Start(ctx context.Context) error {
 	return err
 }
 
-// Unlock makes the secrets readable with the keys of the newest configuration. Everything else
-// works without.
+// Unlock makes secrets readable with the keys of the newest configuration. Everything else works while they are
+// locked.
 func (n *Node) Unlock(ctx context.Context) {
 	n.unlocked(n.Keys.Unlock(ctx))
 }
 
-// unlocked is told what became of the keys that secrets are encrypted with, whenever they or the
-// configuration change.
+// unlocked handles the result of unlocking the data keys, whenever they or the configuration change.
 func (n *Node) unlocked(renewed int, err error) {
 	logger := n.logger()
 	n.Certs.Retry()
@@ -263,7 +263,7 @@ func (n *Node) unlocked(renewed int, err error) {
 	}
 }
 
-// serve opens the store and begins to follow it. It tells whether that was left to do.
+// serve opens the store and starts following it. opened is false if the store was already open.
 func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -274,7 +274,7 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 		return false, nil
 	}
 	if err := n.Store.Open(ctx); err != nil {
-		return false, err // which says what was opened
+		return false, err // the error already names the store
 	}
 	follower, err := n.Gateway.Load(n.Store.DB())
 	if err != nil {
@@ -289,11 +289,11 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	n.startLimits(following) // before the table follows any change
 	n.startStats(following)
 	go n.follow(following, follower)
-	n.unlocking.Go(func() { n.Keys.Watch(following, n.unlocked) })
-	n.unlocking.Go(func() { followPurges(following) })
+	n.background.Go(func() { n.Keys.Watch(following, n.unlocked) })
+	n.background.Go(func() { followPurges(following) })
 	n.startSchedules(following)
-	n.unlocking.Go(func() { n.Backups.Run(following) })
-	n.unlocking.Go(func() { n.followCandidates(following) })
+	n.background.Go(func() { n.Backups.Run(following) })
+	n.background.Go(func() { n.followCandidates(following) })
 	go n.announceAll(following, n.Store.DB().Subscribe(n.Gateway.Table().Index))
 	n.Certs.Start(following)
 	close(n.Ready)
@@ -310,8 +310,8 @@ func (n *Node) follow(ctx context.Context, follower *gateway.Follower) {
 	}
 }
 
-// Destruct implements [caddy.Destructor]: no configuration uses the node any more. When the process
-// ends, the node is closed last.
+// Destruct implements [caddy.Destructor]. It is called when no configuration uses the node. At process exit, the node
+// is closed last.
 func (n *Node) Destruct() error {
 	if n.closeAtExit() {
 		return nil
@@ -319,7 +319,7 @@ func (n *Node) Destruct() error {
 	return n.close()
 }
 
-// close ends the use of the store, when scripts have done what they may still want it for.
+// close closes the store, after waiting for scripts that may still need it.
 func (n *Node) close() error {
 	late, done := context.WithTimeout(context.Background(), stopTimeout)
 	n.Gateway.Finish(late)
@@ -338,7 +338,7 @@ func (n *Node) close() error {
 		n.cancel()
 		n.Gateway.Tail.Close()
 		<-n.followed
-		n.unlocking.Wait()
+		n.background.Wait()
 		n.Certs.Wait()
 		select {
 		case <-n.announced:

@@ -6,7 +6,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// What the nodes of a cluster tell each other about.
+// Subjects of the messages between nodes.
 const (
 	limitsSubject = "limits"
 	tailSubject   = "tail"
@@ -14,19 +14,19 @@ const (
 	statsSubject  = "stats"
 )
 
-// others are the other nodes of the cluster, to talk to about a subject.
+// others exchanges messages on one subject with the other nodes of the cluster.
 type others struct {
 	store   *raftstorage.Node
 	subject string
 }
 
-// Self is the id of this node.
+// Self returns the ID of this node.
 func (o others) Self() string { return o.store.ID() }
 
-// Others lists them, by id.
+// Others returns the IDs of the other nodes.
 func (o others) Others() []string { return o.store.Others() }
 
-// Tell gives one of them a message.
+// Tell sends a message to another node.
 func (o others) Tell(ctx context.Context, to string, message []byte) error {
 	return o.store.Tell(ctx, to, o.subject, message)
 }

@@ -14,18 +14,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// nodes outlive configurations: the app of a new one finds the node of the old one here.
+// nodes outlives configurations, so that the app of a new one reuses the node of the old one.
 var nodes = caddy.NewUsagePool()
 
-// Key says what a node keeps its data in.
+// Key identifies where a node keeps its data.
 type Key struct {
 	// Dir is the data directory, an absolute path.
 	Dir string
-	// Memory says that there is none, and that data are forgotten.
+	// Memory means that there is no directory, and data is lost on exit.
 	Memory bool
 }
 
-// Used tells whether there is a store already, open or not.
+// Used reports whether there is a store already, open or not.
 func (k Key) Used() bool {
 	_, err := os.Stat(filepath.Join(k.Dir, "raft.db"))
 	return !k.Memory && !errors.Is(err, fs.ErrNotExist)
@@ -38,7 +38,7 @@ func (k Key) String() string {
 	return k.Dir
 }
 
-// Acquire finds or makes the node for key. There is only one node in a process that has a store open.
+// Acquire returns the node for key, creating it if necessary. At most one node in a process has an open store.
 func Acquire(key Key) (*Node, error) {
 	if running := RunningKey(key); running != key {
 		return nil, CannotChange(running, key)
@@ -50,7 +50,7 @@ func Acquire(key Key) (*Node, error) {
 	return v.(*Node), nil
 }
 
-// RunningKey is the key of the node that has a store open, or otherwise if there is none.
+// RunningKey returns the key of the node with an open store, or the argument if there is none.
 func RunningKey(otherwise Key) Key {
 	nodes.Range(func(k, v any) bool {
 		if n, ok := v.(*Node); ok && n.Open() {
@@ -62,25 +62,24 @@ func RunningKey(otherwise Key) Key {
 	return otherwise
 }
 
-// CannotChange is why a configuration is refused.
+// CannotChange returns the error for a reload that changes the store's location.
 func CannotChange(running, asked Key) error {
 	return fmt.Errorf("data_dir and storage cannot change while Caddy runs (running with %s, requested %s): restart Caddy", running, asked)
 }
 
-// Release gives a node back that was acquired.
+// Release undoes one call to [Acquire].
 func Release(key Key) error {
 	_, err := nodes.Delete(key)
 	return err
 }
 
-// isCommand tells what Caddy was started for.
+// isCommand reports whether Caddy was started with one of the named subcommands.
 func isCommand(names ...string) bool { return len(os.Args) > 1 && slices.Contains(names, os.Args[1]) }
 
-// IsValidating tells whether configurations of this process are never started.
+// IsValidating reports whether this process only validates configurations and never starts them.
 func IsValidating() bool { return isCommand("validate", "adapt") }
 
-// KeyOf is the key of what is kept in a directory, as an option names it: with placeholders, or "" for
-// the usual one.
+// KeyOf returns the key for a data_dir value, which may contain placeholders or be "" for the default.
 func KeyOf(dir string) (Key, error) {
 	if dir == "" {
 		dir, err := filepath.Abs(filepath.Join(caddy.AppDataDir(), "dgate"))
@@ -102,8 +101,8 @@ func Directory(option, dir string) (string, error) {
 	return dir, checkShellWords(option, dir)
 }
 
-// checkShellWords refuses what a shell would replace in the path of a directory, and Caddy does not.
-// A directory of that name that is there already has data.
+// checkShellWords rejects path elements that a shell would expand but Caddy does not. An existing directory with such
+// a name is accepted, since it already holds data.
 func checkShellWords(option, dir string) error {
 	for word := range strings.SplitSeq(dir, string(filepath.Separator)) {
 		if word != "~" && !strings.HasPrefix(word, "$") {

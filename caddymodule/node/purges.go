@@ -12,22 +12,22 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// A purge of caches reaches all nodes through the store: one record has the last ones, in order. Nodes follow it
-// while they run; their caches are empty when they start. A node that has missed more than the record has
-// removes all answers.
+// Cache purges reach all nodes through one record in the store, which lists the latest purges in order. Nodes follow
+// it while they run; their caches are empty at startup. A node that has missed more purges than the record holds
+// clears all cached responses.
 
 func purgesKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "purges"} }
 
-// maxPurges is how many the record has.
+// maxPurges is how many purges the record holds.
 const maxPurges = 64
 
 type purge struct {
 	ID   string `json:"id"`
-	By   string `json:"by"` // the process that has done it already
+	By   string `json:"by"` // the originating process, which has already applied it
 	What []byte `json:"what"`
 }
 
-// Purge tells the other nodes what to purge. It returns when that is agreed on.
+// Purge broadcasts a purge to the other nodes. It returns once the purge is committed.
 func (n *Node) Purge(ctx context.Context, what []byte) error {
 	if n.settings.Load().Cluster == nil {
 		return nil // there are no others
@@ -46,7 +46,7 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 		if _, err = n.measured().Propose(ctx, op); resource.CodeOf(err) != resource.PreconditionFailed {
 			return err
 		}
-		if err := n.Store.Barrier(ctx); err != nil { // another one was quicker: see it
+		if err := n.Store.Barrier(ctx); err != nil { // another purge won the race; catch up and retry
 			return err
 		}
 	}
@@ -61,8 +61,8 @@ func (n *Node) purges() (last []purge, version uint64, err error) {
 	return last, rec.Version, err
 }
 
-// watchPurges gives what does the purges that other nodes ask for from now on, until its context ends: caches are
-// empty now.
+// watchPurges returns a function that applies other nodes' purges until its context ends. Earlier purges are skipped,
+// because the caches are still empty.
 func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	db := n.Store.DB()
 	changes := db.Subscribe(db.Applied())
@@ -90,7 +90,7 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	}, err
 }
 
-// purgeSince does the purges after the one with the id done, and gives the id of the last one.
+// purgeSince applies the purges after the one with ID done, and returns the ID of the last one.
 func (n *Node) purgeSince(last []purge, done string) string {
 	if len(last) == 0 {
 		return done

@@ -28,7 +28,7 @@ func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	return host.Deps{Fetch: client, Documents: data, Cache: cache.Replayed()}
 }
 
-// dryStore simulates changes. It gets only those outside of a replay, which keeps its own.
+// dryStore simulates changes. It sees only those made outside a replay, which keeps its own.
 type dryStore struct{ change.Store }
 
 // Propose implements [change.Store].

@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	// scheduledJobs is what the names of jobs begin with that are modules. Namespace and name follow.
+	// scheduledJobs is the prefix of the job names of modules. Namespace and name follow.
 	scheduledJobs = "schedule/"
-	// doneRuns and failedRuns are in front of the name of a job for how its last run has ended.
+	// doneRuns and failedRuns prefix a job name to record the result of its last run.
 	doneRuns, failedRuns = "done/", "failed/"
-	// recordPause is how long a node waits before it tries again to store how a run has ended.
+	// recordPause is the delay before retrying to store the result of a run.
 	recordPause = 5 * time.Second
 )
 
-// jobOf is a module with a schedule, as the cluster knows it.
+// jobOf returns the cluster job for a scheduled module.
 func jobOf(m *resource.Module) schedule.Job {
 	return schedule.Job{Name: jobName(m.Key()), Schedule: m.Schedule, Since: m.UpdatedAt}
 }
@@ -64,7 +64,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 		Ended: func(ctx context.Context, job schedule.Job, due time.Time, err error) {
 			ended := doneRuns
 			if err != nil {
-				ended = failedRuns // the log has why
+				ended = failedRuns // the cause is in the log
 			}
 			n.recordRun(ctx, ended+job.Name, schedule.Slot(due))
 		},
@@ -106,7 +106,7 @@ func (n *Node) holding(ctx context.Context, lock *raftstorage.Lock, run func(con
 	run(locked)
 }
 
-// startSchedules begins to run what is scheduled, until ctx or endSchedules ends it.
+// startSchedules runs scheduled modules in the background until ctx ends or endSchedules is called.
 func (n *Node) startSchedules(ctx context.Context) {
 	ctx, end := context.WithCancelCause(ctx)
 	ended := make(chan struct{})
@@ -117,8 +117,8 @@ func (n *Node) startSchedules(ctx context.Context) {
 	}()
 }
 
-// followSchedules runs what is scheduled until ctx ends. Runs that this node had begun when it was killed have
-// failed, which is stored first.
+// followSchedules runs scheduled modules until ctx ends. It first records as failed any runs that were in progress
+// when this node was killed.
 func (n *Node) followSchedules(ctx context.Context) {
 	if n.settings.Load().ManualSchedules {
 		return
@@ -138,7 +138,8 @@ func (n *Node) followSchedules(ctx context.Context) {
 	n.scheduler().Follow(ctx)
 }
 
-// recordRun stores how a run has ended, for Schedules. If there is no leader, it tries until ctx ends and once more.
+// recordRun stores the result of a run, for Schedules. Without a leader, it retries until ctx ends, and then once
+// more.
 func (n *Node) recordRun(ctx context.Context, name, slot string) {
 	for {
 		last := ctx.Err() != nil
@@ -175,11 +176,11 @@ func (n *Node) lastRun(job string) (run lastRun, err error) {
 	}
 	failed, _, err := n.Store.LastRun(failedRuns + job)
 	run.done = done == run.slot
-	run.failed = failed == run.slot && !run.done // a node that was restarted may not have known yet that it is done
+	run.failed = failed == run.slot && !run.done // a restarted node may have marked a completed run as failed
 	return run, err
 }
 
-// Schedules are the modules with a schedule, and when they run.
+// Schedules lists the scheduled modules with their last and next runs.
 func (n *Node) Schedules() ([]adminext.Schedule, error) {
 	modules, _ := n.Gateway.Scheduled()
 	list := make([]adminext.Schedule, len(modules))

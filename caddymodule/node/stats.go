@@ -23,7 +23,7 @@ func (n *Node) startStats(ctx context.Context) {
 		path = filepath.Join(n.key.Dir, "statistics")
 	}
 	run := n.Gateway.Traffic.Start(path, n.logger)
-	n.unlocking.Go(func() { run(ctx) })
+	n.background.Go(func() { run(ctx) })
 }
 
 // serveStats responds to the query of another node.

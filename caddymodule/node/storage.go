@@ -13,23 +13,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/certstore"
 )
 
-// Storage is the certificate storage of a node. The first use opens the store, which may be before
-// the app has started: the local certificate authority is loaded while a configuration is provisioned.
-// If another process has the store open, that one is asked.
+// Storage is the certificate storage of a node. Its first use opens the store, possibly before the app has started,
+// because the local CA is loaded during provisioning. If another process has the store open, operations are forwarded
+// to that process.
 type Storage struct {
 	node *Node
 	own  *certstore.Storage
 
 	mu     sync.Mutex
 	other  *certstore.Client // the process that has the store open, or nil
-	server *certstore.Server // what answers others, or nil
+	server *certstore.Server // serves other processes; may be nil
 }
 
 func newStorage(n *Node) *Storage {
 	return &Storage{node: n, own: certstore.New(n.measured(), n.Keys)}
 }
 
-// backend is what the storage of this process and that of another have in common.
+// backend is implemented by the local storage and by the client for another process.
 type backend interface {
 	certmagic.Storage
 	certmagic.TryLocker
@@ -39,7 +39,7 @@ type backend interface {
 // String names the storage in logs.
 func (s *Storage) String() string { return "dgate:" + s.node.key.String() }
 
-// use finds who answers, and opens the store if nobody does.
+// use returns the backend, opening the store if no process has it open.
 func (s *Storage) use(ctx context.Context) (backend, error) {
 	if s.node.Open() {
 		return s.own, nil
@@ -54,13 +54,13 @@ func (s *Storage) use(ctx context.Context) (backend, error) {
 	if err == nil {
 		return s.own, nil
 	}
-	if other := s.running(ctx); other != nil { // it was faster
+	if other := s.running(ctx); other != nil { // another process opened it first
 		return other, nil
 	}
 	return nil, err
 }
 
-// running is the process that has the store open, or nil.
+// running returns a client for the process that has the store open, or nil.
 func (s *Storage) running(ctx context.Context) backend {
 	if s.node.key.Memory {
 		return nil
@@ -81,7 +81,7 @@ func (s *Storage) running(ctx context.Context) backend {
 	return other
 }
 
-// mustExist refuses to make a new store for a command that reads one.
+// mustExist keeps the caddy storage command from creating a new store.
 func mustExist(key Key) error {
 	if !isCommand("storage") || key.Memory {
 		return nil
@@ -92,7 +92,7 @@ func mustExist(key Key) error {
 	return nil
 }
 
-// serve lets other processes use the store, which is open.
+// serve makes the open store available to other processes.
 func (s *Storage) serve() {
 	if s.node.key.Memory {
 		return
@@ -107,7 +107,7 @@ func (s *Storage) serve() {
 	s.server = server
 }
 
-// close stops answering other processes.
+// close stops serving other processes.
 func (s *Storage) close() error {
 	s.mu.Lock()
 	server := s.server
@@ -188,7 +188,7 @@ func (s *Storage) TryLock(ctx context.Context, name string) (bool, error) {
 	return b.TryLock(ctx, name)
 }
 
-// Unlock implements [certmagic.Storage]. It opens nothing: what was not opened has no locks.
+// Unlock implements [certmagic.Storage]. It never opens the store, since an unopened store holds no locks.
 func (s *Storage) Unlock(ctx context.Context, name string) error {
 	s.mu.Lock()
 	other := s.other

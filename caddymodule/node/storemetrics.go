@@ -12,7 +12,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// storeMetrics are what is known about the replicated store.
 type storeMetrics struct {
 	proposals *prometheus.CounterVec
 	proposal  prometheus.Histogram
@@ -24,7 +23,7 @@ type storeMetrics struct {
 	cluster   clusterMetrics
 }
 
-// newStoreMetrics makes the metrics and adds to d those that are read when they are asked for.
+// newStoreMetrics creates the metrics, and adds to d those that are read at scrape time.
 func newStoreMetrics(d *descs) storeMetrics {
 	bounds := make([]float64, len(telemetry.Bounds))
 	for i, bound := range telemetry.Bounds {
@@ -85,7 +84,7 @@ func (m *storeMetrics) collect(out chan<- prometheus.Metric, store *raftstorage.
 	m.apply.Collect(out)
 }
 
-// measuredStore counts what is proposed.
+// measuredStore records metrics for proposals.
 type measuredStore struct {
 	*raftstorage.Node
 	metrics *storeMetrics

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// buffered is one end of a [net.Pipe] whose writes do not wait for the reader: as with a socket, a server may read the
-// whole of a request, and answer, before the client knows that all is written.
+// buffered is one end of a [net.Pipe] whose writes do not block. As with a socket, a server can read a whole request
+// and respond before the client knows that its write has finished.
 type buffered struct {
 	net.Conn
 
@@ -40,7 +40,7 @@ func (b *buffered) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// send writes to the pipe, until all is written that was to be when the connection was closed.
+// send copies buffered data to the pipe until the connection is closed and the buffer is drained.
 func (b *buffered) send() {
 	defer b.Conn.Close() //nolint:errcheck // it cannot fail
 	for {

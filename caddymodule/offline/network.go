@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// Network is one in memory: whatever is dialled leads to one HTTP server.
+// Network is an in-memory network in which every address leads to one HTTP server.
 type Network struct {
 	server http.Server
 	conns  chan net.Conn
@@ -18,12 +18,12 @@ type Network struct {
 	once   sync.Once
 }
 
-// Conn is a connection as the server has it.
+// Conn is the server side of a connection.
 type Conn struct {
 	net.Conn
-	// Address is what was dialled.
+	// Address is the address that was dialed.
 	Address string
-	// Secure tells that TLS was wanted. There is none.
+	// Secure is true if the client asked for TLS. The connection is never encrypted.
 	Secure bool
 }
 
@@ -37,10 +37,10 @@ func (noNetwork) Dial(_ context.Context, address string, _ bool) (net.Conn, erro
 
 type connKey struct{}
 
-// ConnOf is the connection that a request has come by.
+// ConnOf returns the connection that a request arrived on.
 func ConnOf(r *http.Request) *Conn { return r.Context().Value(connKey{}).(*Conn) } //nolint:forcetypeassert // ConnContext sets it
 
-// NewNetwork makes a network where handler answers. It must be ended.
+// NewNetwork returns a network served by handler. The caller must call End.
 func NewNetwork(handler http.Handler) *Network {
 	n := &Network{conns: make(chan net.Conn), gone: make(chan struct{})}
 	n.server.Handler = handler
@@ -84,7 +84,7 @@ func (n *Network) Close() error {
 	return nil
 }
 
-// End breaks off all connections.
+// End closes the listener and all connections.
 func (n *Network) End() {
 	n.Close()        //nolint:errcheck // nothing can fail in memory
 	n.server.Close() //nolint:errcheck // nothing can fail in memory

@@ -1,5 +1,5 @@
-// Package offline is a gateway in memory: with the store, the script engine, the policies and the proxy of a server,
-// but without one. It reaches nothing but what it is given.
+// Package offline provides an in-memory gateway with the real store, script engine, policies and proxy, but no
+// server. It can reach only the network that it is given.
 package offline
 
 import (
@@ -31,15 +31,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Options are what a gateway has around it.
+// Options configures a gateway's environment.
 type Options struct {
-	// Network is all that it can connect to. Default: nothing.
+	// Network handles all outgoing connections. Default: no network access.
 	Network fetch.Network
 	// Namespace is where requests are routed. Default: that of their host.
 	Namespace string
 	// Env are the variables that scripts and resource files can read.
 	Env map[string]string
-	// Logger takes what modules write, and why they fail. Default: nobody.
+	// Logger receives the output and errors of modules. Default: they are discarded.
 	Logger *zap.Logger
 	// Settings are the limits, domains and variable names of a configuration to imitate. Their cluster, network,
 	// proxy, policies and loggers are not used.
@@ -74,7 +74,7 @@ func Within(ctx context.Context, config caddy.Context) context.Context {
 	return context.WithValue(ctx, configKey{}, config)
 }
 
-// New makes a gateway without resources.
+// New returns a gateway without resources.
 func New(ctx context.Context, o Options) (_ *Gateway, err error) {
 	base, ok := ctx.Value(configKey{}).(caddy.Context)
 	if !ok {
@@ -96,7 +96,7 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 		Fetch: o.Settings.Fetch, KEKs: o.Settings.KEKs, Gateway: o.Settings.Gateway,
 	}
 	s.ManualSchedules = true
-	s.Gateway.Discover = false // names are those of the network in memory
+	s.Gateway.Discover = false // names resolve on the in-memory network
 	if o.Env != nil {
 		s.Gateway.Env = slices.Collect(maps.Keys(o.Env))
 		s.LookupEnv = func(name string) (string, bool) {
@@ -122,7 +122,7 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 // ResetLimits clears the counters of all rate limits.
 func (g *Gateway) ResetLimits() { g.node.Limiter.Forget() }
 
-// Apply stores resources, and replaces those that there are. A mistake is reported with its place.
+// Apply creates or replaces resources. Errors include the position in the resource file.
 func (g *Gateway) Apply(ctx context.Context, resources manifest.Resources) error {
 	changes := make([]change.Change, len(resources))
 	for i, res := range resources {
@@ -134,15 +134,15 @@ func (g *Gateway) Apply(ctx context.Context, resources manifest.Resources) error
 	return nil
 }
 
-// Writer changes what is stored.
+// Writer returns a writer for changing the stored resources.
 func (g *Gateway) Writer() *change.Writer { return g.node.Writer() }
 
-// Explain tells where a request would go.
+// Explain reports how a request would be routed.
 func (g *Gateway) Explain(ctx context.Context, request explain.Request) (*explain.Answer, error) {
 	return handlers.Explain(ctx, app{g}, request)
 }
 
-// Tail shows the requests, and what modules write.
+// Tail returns the feed of requests and module output.
 func (g *Gateway) Tail() *tail.Hub { return g.node.Gateway.Tail }
 
 // RunScheduled runs the function `scheduled` of a module.
@@ -150,7 +150,7 @@ func (g *Gateway) RunScheduled(ctx context.Context, namespace, module string) er
 	return g.node.Gateway.RunScheduled(ctx, resource.MustKind("module").KeyOf(namespace, module), clock.Now())
 }
 
-// ServeHTTP answers a request as a site with the directive `dgate` does. The client's address is the first in the
+// ServeHTTP serves a request as a site with the directive `dgate` does. The client's address is the first in the
 // header X-Forwarded-For, or 127.0.0.1.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	client, err := netip.ParseAddr(r.Header.Get("X-Forwarded-For"))
@@ -172,7 +172,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(status)
 }
 
-// Close forgets the gateway.
+// Close releases the gateway and discards its data.
 func (g *Gateway) Close() error {
 	if g.proxy != nil {
 		g.proxy.Close()
@@ -184,7 +184,7 @@ func (g *Gateway) Close() error {
 	return g.node.Destruct()
 }
 
-// app is what the handler of a gateway finds in place of the dgate app.
+// app stands in for the dgate app in the gateway's handler.
 type app struct{ g *Gateway }
 
 func (a app) Gateway() *gateway.Gateway              { return a.g.node.Gateway }
@@ -195,15 +195,16 @@ func (app) GlobalHeaderList() handlers.GlobalHeaders { return nil }
 func (app) RequireStore() error                      { return nil }
 func (app) PrepareServer(caddy.Context)              {}
 
-// Site is for sites, which there are none of.
+// Site always fails: an offline gateway has no sites.
 func (app) Site(context.Context, []*resource.Module, string, *handlers.Limits) (*script.Site, error) {
 	return nil, errors.New("sites are not available here")
 }
 
 var _ handlers.App = app{}
 
-// RemoveHealthChecks removes them from a service whose upstreams are mocks. Active checks would send requests that
-// nobody expects. Passive ones count failures by address for the whole process, so they would affect other gateways.
+// RemoveHealthChecks removes the health checks from a service whose upstreams are mocks. Active checks would send
+// unexpected requests. Passive ones count failures by address for the whole process, so they would affect other
+// gateways.
 func RemoveHealthChecks(service *resource.Service) (err error) {
 	if len(service.Proxy) == 0 {
 		return nil

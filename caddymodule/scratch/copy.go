@@ -10,13 +10,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// most is how many resources of a kind are copied. Modules and routes are those that the module needs.
+// most is the maximum number of resources copied per kind. Of modules and routes, only those that the module needs
+// are copied.
 const most = 1000
 
-// ownRoute is the name of the route of a module that no route has, and of its service.
+// ownRoute names the route and service created for a module that no route uses.
 const ownRoute = "test"
 
-// copyOf has what a gateway needs to run a module as it is given. If no route has the module, one is made for it.
+// copyOf returns the resources that a gateway needs to run the given module. If no route uses the module, it creates
+// one.
 func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, own *resource.Route, err error) {
 	c := copier{found: map[resource.Key]resource.Object{module.Key(): module}}
 	err = db.View(func(r *state.Reader) error {
@@ -39,7 +41,7 @@ func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, own
 type copier struct {
 	reader *state.Reader
 	found  map[resource.Key]resource.Object
-	own    *resource.Route // nil if the module has others
+	own    *resource.Route // nil if stored routes use the module
 }
 
 func (c *copier) gather(module *resource.Module) error {
@@ -96,7 +98,7 @@ func (c *copier) add(key resource.Key) error {
 		secret.Data = secret.Name
 	}
 	if service, ok := object.(*resource.Service); ok {
-		service.ClientCertificate = "" // the copy of its secret is no certificate
+		service.ClientCertificate = "" // the copied secret is only a placeholder
 		if err := offline.RemoveHealthChecks(service); err != nil {
 			return err
 		}

@@ -1,5 +1,5 @@
-// Package scratch runs a request through a module that is not stored: on a gateway in memory that has a copy of what
-// the module's namespace has, and reaches nobody.
+// Package scratch runs a request through a module that is not stored. It uses an in-memory gateway with a copy of the
+// module's namespace and no network access.
 package scratch
 
 import (
@@ -27,16 +27,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Timeout is how long a run may take, with everything around it.
+// Timeout limits a run, including its setup.
 const Timeout = 10 * time.Second
 
-// atOnce bounds how many gateways there are, since each needs some memory.
+// atOnce limits the number of concurrent gateways, to bound memory use.
 var atOnce = make(chan struct{}, 2) //nolint:gochecknoglobals // for the process
 
-// logger writes nowhere: what is logged is seen by those who watch.
+// logger discards its output; log entries are collected through the gateway's tail.
 var logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.DebugLevel)).Named("dgate") //nolint:gochecknoglobals // a constant
 
-// Run answers a request as the gateway would if the module were stored. What the module writes is forgotten.
+// Run serves a request as the gateway would if the module were stored. The module's writes are discarded.
 func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *adminext.ModuleTestResult, err error) {
 	ctx, cancel := context.WithTimeoutCause(change.Isolated(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout))
 	defer cancel()
@@ -98,7 +98,7 @@ func store(ctx context.Context, w *change.Writer, changes []change.Change) error
 	return err
 }
 
-// complete gives a route an upstream if its module does not answer.
+// complete adds an upstream to a route whose module has no requestHandler.
 func complete(ctx context.Context, gateway *offline.Gateway, route *resource.Route, request explain.Request) error {
 	request.Namespace = route.Namespace
 	found, err := gateway.Explain(ctx, request)
@@ -111,10 +111,10 @@ func complete(ctx context.Context, gateway *offline.Gateway, route *resource.Rou
 	return err
 }
 
-// errAnswered ends watching.
+// errAnswered stops the tail once the request is complete.
 var errAnswered = errors.New("answered")
 
-// ask sends the request, and collects what is seen of it until it was answered.
+// ask sends the request and collects its tail events until it is complete.
 func ask(ctx context.Context, gateway *offline.Gateway, request *http.Request, answer *adminext.ModuleTestResult) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -146,7 +146,7 @@ func ask(ctx context.Context, gateway *offline.Gateway, request *http.Request, a
 	return cmp.Or(err, context.Cause(ctx))
 }
 
-// serve has the gateway answer, and survives what a server would: handlers panic to break an answer off.
+// serve passes the request to the gateway and recovers like net/http, because handlers panic to abort a response.
 func serve(gateway *offline.Gateway, request *http.Request, answer *adminext.ModuleTestResult) (err error) {
 	var body shownBody
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &body}

@@ -1,4 +1,4 @@
-// Package storage is the certificate storage `dgate` of Caddy: what is stored is in the replicated store.
+// Package storage implements Caddy's `dgate` certificate storage on top of the replicated store.
 package storage
 
 import (
@@ -52,11 +52,12 @@ func (s *Storage) Provision(ctx caddy.Context) (err error) {
 
 // App is the part of the dgate app that the storage needs.
 type App interface {
-	// StoreKey says where the store is.
+	// StoreKey returns the location of the store.
 	StoreKey() node.Key
 }
 
-// storeKey says which store it is: that of the app, or the usual one if there is no app.
+// storeKey returns the location of the app's store or, without an app, of the one in DataDir or the default
+// directory.
 func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
 	asked, err := node.KeyOf(s.DataDir)
 	if err != nil {

@@ -14,9 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/certstore"
 )
 
-// validating is the storage of a configuration that is only validated. It reads what a running
-// process has, and keeps for itself what is stored: trying a configuration must not begin a store,
-// join a cluster or make a certificate authority.
+// validating is the storage of a configuration that is only validated. It reads from a running process, if any, and
+// writes to a temporary directory: validation must not create a store, join a cluster or create a CA.
 type validating struct {
 	key node.Key
 
@@ -31,7 +30,7 @@ func newValidating(key node.Key) *validating { return &validating{key: key} }
 // String names the storage in logs.
 func (s *validating) String() string { return "dgate (validation only)" }
 
-// open finds a running process and makes a place for what is stored.
+// open connects to a running process, if any, and creates the temporary directory.
 func (s *validating) open(ctx context.Context) error {
 	s.once.Do(func() {
 		if !s.key.Memory {
@@ -118,7 +117,7 @@ func (s *validating) Stat(ctx context.Context, key string) (certmagic.KeyInfo, e
 	return info, err
 }
 
-// Lock implements [certmagic.Storage]. Nobody else is kept out of what only this process sees.
+// Lock implements [certmagic.Storage]. It does nothing, because writes are private to this process.
 func (s *validating) Lock(context.Context, string) error { return nil }
 
 // Unlock implements [certmagic.Storage].

@@ -17,33 +17,33 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// ErrBodyTooLarge is the cause when a script wants a body that is larger than
-// Info.MaxBody. The gateway answers a request body with 413.
+// ErrBodyTooLarge is the cause when a script reads a body larger than Info.MaxBody. For a request body, the gateway
+// responds with 413.
 var ErrBodyTooLarge error = &js.LimitError{Kind: js.Body, Message: "body is larger than the limit"}
 
-// ErrRequestBody is the cause when a script has read the body of the request and the
-// client did not send all of it, or not as it should: that is no fault of the script.
+// ErrRequestBody is the cause when a script reads a request body that is truncated or malformed. It is not the
+// script's fault.
 var ErrRequestBody = errors.New("the request's body cannot be read")
 
-// brokenRequestError is an ErrRequestBody with what went wrong.
+// brokenRequestError wraps both ErrRequestBody and the underlying error.
 type brokenRequestError struct{ err error }
 
 func (b *brokenRequestError) Error() string   { return "read the request's body: " + b.err.Error() }
 func (b *brokenRequestError) Unwrap() []error { return []error{ErrRequestBody, b.err} }
 
-// clientBody is the body of a request, for those who read it on behalf of a script.
+// clientBody wraps a request body that is read for a script, marking read errors as ErrRequestBody.
 type clientBody struct{ io.Reader }
 
 // Read implements io.Reader.
 func (b clientBody) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
-	if err != nil && err != io.EOF { //nolint:errorlint // readers return it as it is
+	if err != nil && err != io.EOF { //nolint:errorlint // readers return io.EOF unwrapped
 		err = &brokenRequestError{err}
 	}
 	return n, err
 }
 
-// requestBody is the body of the request, read at most once and only when asked for.
+// requestBody is the request body, read on demand and at most once.
 type requestBody struct {
 	data    []byte // decoded
 	loaded  bool
@@ -77,8 +77,8 @@ func (b *requestBody) load(f *frame) {
 		b.err = tooLarge("request", limit)
 		return
 	}
-	// Reading waits for the client, and a read cannot be called off: it has a
-	// goroutine, so that the hook can end without it.
+	// The read blocks on the client and cannot be canceled, so it runs in a goroutine and the hook can end without
+	// it.
 	type result struct {
 		data []byte
 		err  error
@@ -104,7 +104,7 @@ func (b *requestBody) load(f *frame) {
 		r.Body = replay{bytes.NewReader(b.data), src} // encoded as the client has sent it
 		b.decode(f, r.Header, limit)
 	case errors.Is(b.err, errLimit):
-		// What was read goes back in front, so that the request can still be sent on.
+		// Put back what was read, so that the request can still be proxied.
 		r.Body = replay{io.MultiReader(bytes.NewReader(b.data), src), src}
 		b.data, b.err = nil, tooLarge("request", limit)
 	case ctx.Err() == nil:
@@ -113,7 +113,7 @@ func (b *requestBody) load(f *frame) {
 	}
 }
 
-// decode undoes the content coding of what has been read.
+// decode removes the content coding from the buffered body.
 func (b *requestBody) decode(f *frame, h http.Header, limit int64) {
 	var err error
 	b.data, err = f.decode(b.data, h["Content-Encoding"], limit)
@@ -126,12 +126,12 @@ func (b *requestBody) decode(f *frame, h http.Header, limit int64) {
 	b.loaded = err == nil
 }
 
-// write replaces the body with what a script gave.
+// write replaces the body with a value from a script.
 func (b *requestBody) write(f *frame, v goja.Value) {
 	b.replace(f.s.r, f.bytes("writeBody", v))
 }
 
-// replace makes data the body of r, whatever it had before.
+// replace makes data the body of r.
 func (b *requestBody) replace(r *http.Request, data []byte) {
 	old := r.Body
 	b.data, b.loaded, b.err = data, true, nil
@@ -151,13 +151,13 @@ func (b *requestBody) replace(r *http.Request, data []byte) {
 	}
 }
 
-// replay reads from one place and closes another.
+// replay combines a reader with the closer of the original body.
 type replay struct {
 	io.Reader
 	io.Closer
 }
 
-// failedBody is a body that could not be read; whoever reads it gets the reason.
+// failedBody is a body whose reads all return err.
 type failedBody struct {
 	io.Closer
 	err error
@@ -166,7 +166,7 @@ type failedBody struct {
 // Read implements io.Reader.
 func (b failedBody) Read([]byte) (int, error) { return 0, b.err }
 
-// errLimit is what readAll returns for too much data.
+// errLimit is returned by readAll when the limit is exceeded.
 var errLimit = errors.New("limit reached")
 
 // readAll reads at most limit bytes. With errLimit it also returns what it has read.
@@ -185,12 +185,12 @@ func tooLarge(whose string, limit int64) error {
 	return fmt.Errorf("the %s's %w of %d bytes", whose, ErrBodyTooLarge, limit)
 }
 
-// buffer gives scripts a copy of data: what they do to it changes nothing else.
+// buffer returns a copy of data as an ArrayBuffer, which scripts may modify freely.
 func (f *frame) buffer(data []byte) goja.Value {
 	return f.vm.ArrayBuffer(slices.Clone(data))
 }
 
-// bytes copies what a script wants to send; anything but text and bytes throws.
+// bytes copies the bytes of a string or buffer, and throws for any other value.
 func (f *frame) bytes(what string, v goja.Value) []byte {
 	data, ok := f.vm.Bytes(v)
 	if !ok {
@@ -206,12 +206,12 @@ func jsonFor(what string) string {
 	return "json"
 }
 
-// parseJSON reads a body. A byte order mark in front of it does not belong to it.
+// parseJSON parses a body, ignoring a leading byte order mark.
 func (c *vmCache) parseJSON(data []byte) (goja.Value, error) {
 	return c.vm.ParseBody(bytes.TrimPrefix(data, []byte("\ufeff")))
 }
 
-// json is JSON.stringify, with null for what has no JSON.
+// json is like JSON.stringify, but returns null for values without a JSON form.
 func (f *frame) json(what string, v goja.Value) []byte {
 	if native.IsPromise(v) {
 		f.vm.ThrowType("%s: the value is a Promise: is an await missing?", what)

@@ -17,10 +17,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// maxWindow is what a decoder of zstd may remember, as RFC 8878 has it for the web.
+// maxWindow is the maximum zstd window size, as recommended for HTTP by RFC 8878.
 const maxWindow = 8 << 20
 
-// codings are the content codings that can be undone.
+// codings maps the supported content codings to their decoders.
 var codings = map[string]func(io.Reader) (io.Reader, error){
 	"gzip":    func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
 	"x-gzip":  func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
@@ -30,14 +30,14 @@ var codings = map[string]func(io.Reader) (io.Reader, error){
 	},
 }
 
-// foreign are the registered codings that cannot be undone. Other names, such as utf-8, are mistakes
-// of whoever sends them: browsers take such a body as it is.
+// foreign lists the registered content codings that are not supported. Unregistered names, such as utf-8, are sender
+// errors and are ignored, as browsers do.
 var foreign = []string{"br", "compress", "x-compress", "dcb", "dcz", "exi", "pack200-gzip", "aes128gcm"}
 
-// ErrCoding is the cause when a script reads a body in a content coding that cannot be undone.
+// ErrCoding is the cause when a script reads a body with an unsupported content coding.
 var ErrCoding = errors.New("expected gzip, deflate, zstd or identity")
 
-// inflate reads deflate with the frame that the standard wants, and without it, as some send it.
+// inflate decodes deflate with the zlib wrapper that the standard requires, or without it, as some senders omit it.
 func inflate(r io.Reader) (io.Reader, error) {
 	b := bufio.NewReader(r)
 	if head, err := b.Peek(2); err == nil && (head[0]&0x0f != 8 || (int(head[0])<<8|int(head[1]))%31 != 0) {
@@ -46,7 +46,7 @@ func inflate(r io.Reader) (io.Reader, error) {
 	return zlib.NewReader(b)
 }
 
-// codingsOf reads the values of Content-Encoding, and lists the codings in the order in which they have to be undone.
+// codingsOf parses Content-Encoding values and returns the codings in decoding order.
 func codingsOf(encodings []string) ([]string, error) {
 	var list []string
 	for _, line := range encodings {
@@ -64,8 +64,8 @@ func codingsOf(encodings []string) ([]string, error) {
 	return list, nil
 }
 
-// decode undoes the codings of a body, which are the values of its Content-Encoding. Of each not
-// more than limit bytes come out: else the error is errLimit.
+// decode decodes a body according to its Content-Encoding values. It returns errLimit if any stage yields more than
+// limit bytes.
 func decode(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]byte, error) {
 	list, err := codingsOf(encodings)
 	if err != nil || len(raw) == 0 {
@@ -103,13 +103,14 @@ func (f *frame) decode(raw []byte, encodings []string, limit int64) (data []byte
 	return data, err
 }
 
-// decoding is decode for a body that is read piece by piece.
+// decoding is the streaming counterpart of decode.
 type decoding struct {
 	io.Reader
-	coding string // not undone yet, or ""
+	coding string // "" once the decoder exists
 }
 
-// Read implements io.Reader. A decoder begins to read when it is made, so that this has to wait.
+// Read implements io.Reader. It creates the decoder lazily, because a decoder starts reading as soon as it is
+// created.
 func (d *decoding) Read(p []byte) (int, error) {
 	if d.coding != "" {
 		r, err := codings[d.coding](d.Reader)

@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// setCookie is response.cookie(name, value, options).
+// setCookie implements response.cookie(name, value, options).
 func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	f := c.current()
 	name := call.Argument(0).String()
@@ -27,14 +27,14 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 		}
 		f.cookieOptions(cookie, options)
 	}
-	head, attributes, _ := strings.Cut(cookie.String(), "=") // http.Cookie drops what it does not like of a value
+	head, attributes, _ := strings.Cut(cookie.String(), "=") // http.Cookie would drop characters from the value
 	h := f.s.w.Header()
 	h["Set-Cookie"] = append(h["Set-Cookie"], head+"="+value+attributes)
 	return f.response()
 }
 
-// cookieValue writes a value so that a browser sends it back, and getCookie reads it, as it is. Browsers
-// take everything but control characters, and end it at a semicolon.
+// cookieValue formats a value so that it survives the round trip through a browser and getCookie. Browsers accept
+// everything except control characters, and end the value at a semicolon.
 func (f *frame) cookieValue(s string) string {
 	if i := strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == ';' }); i >= 0 {
 		f.vm.ThrowType("response.cookie: a value cannot hold %q: use encodeURIComponent, and decodeURIComponent for reading", s[i])
@@ -54,7 +54,7 @@ func unquote(s string) string {
 	return s
 }
 
-// cookiesOf reads the cookies that a browser has sent. Unlike net/http it takes all that browsers keep.
+// cookiesOf parses the Cookie header. Unlike net/http, it accepts every cookie that browsers store.
 func cookiesOf(h http.Header) []*http.Cookie {
 	var list []*http.Cookie
 	for _, line := range h["Cookie"] {
@@ -68,7 +68,7 @@ func cookiesOf(h http.Header) []*http.Cookie {
 	return list
 }
 
-// setCookiesOf reads the cookies that a response sets. Like cookiesOf, it takes all names and values that browsers keep.
+// setCookiesOf parses the Set-Cookie headers. Like cookiesOf, it accepts all names and values that browsers store.
 func setCookiesOf(h http.Header) []*http.Cookie {
 	var list []*http.Cookie
 	for _, line := range h["Set-Cookie"] {
@@ -83,7 +83,7 @@ func setCookiesOf(h http.Header) []*http.Cookie {
 	return list
 }
 
-// cookieText drops the bytes that no attribute of a cookie may have.
+// cookieText removes the characters that are invalid in a cookie attribute.
 func cookieText(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r >= 0x7f || r == '"' || r == ';' || r == '\\' {
@@ -106,7 +106,7 @@ func (f *frame) cookieOptions(cookie *http.Cookie, options *goja.Object) {
 			f.vm.ThrowType("response.cookie: maxAge is %s, expected seconds", v.String())
 		}
 		cookie.MaxAge = int(n)
-		if cookie.MaxAge <= 0 { // an age of zero means now, which http.Cookie spells as a negative one
+		if cookie.MaxAge <= 0 { // http.Cookie represents Max-Age=0 as a negative value
 			cookie.MaxAge = -1
 		}
 	}
@@ -131,7 +131,7 @@ func (f *frame) cookieOptions(cookie *http.Cookie, options *goja.Object) {
 	}
 }
 
-// cookieTime reads a Date, the text of a time, or milliseconds since 1970.
+// cookieTime converts a Date, a date string, or milliseconds since the Unix epoch.
 func (f *frame) cookieTime(v goja.Value) time.Time {
 	if obj, ok := v.(*goja.Object); ok && obj.ClassName() == "Date" {
 		if t, ok := obj.Export().(time.Time); ok {
@@ -152,7 +152,7 @@ func (f *frame) cookieTime(v goja.Value) time.Time {
 	return time.Time{}
 }
 
-// getCookie is response.getCookie(name): a cookie of the request, or null.
+// getCookie implements response.getCookie(name), which returns a request cookie or null.
 func getCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	f := c.current()
 	name := call.Argument(0).String()
@@ -164,7 +164,7 @@ func getCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	return goja.Null()
 }
 
-// getCookies is response.getCookies(): all cookies of the request.
+// getCookies implements response.getCookies(), which returns all request cookies.
 func getCookies(c *vmCache, _ goja.FunctionCall) goja.Value {
 	return c.cookies(cookiesOf(c.current().s.r.Header))
 }
@@ -177,10 +177,10 @@ func (c *vmCache) cookies(list []*http.Cookie) goja.Value {
 	return c.rt.NewArray(items...)
 }
 
-// cookie is a plain object with the fields that scripts know cookies by.
+// cookie converts a cookie to a plain JavaScript object.
 func (c *vmCache) cookie(cookie *http.Cookie) goja.Value {
 	obj := c.rt.NewObject()
-	set := func(name string, v any) { _ = obj.Set(name, v) } // a new plain object takes everything
+	set := func(name string, v any) { _ = obj.Set(name, v) } // cannot fail on a new plain object
 	set("name", cookie.Name)
 	set("value", cookie.Value)
 	set("path", cookie.Path)

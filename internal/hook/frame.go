@@ -10,9 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 )
 
-// frame is a Scope as one VM sees it. It is what the VM runs under, and what
-// every view compares with to know whether its time is over. A frame is never
-// moved to another VM: objects that an earlier VM has kept still point to it.
+// frame binds a Scope to one VM. It is the VM's scope while a hook runs, and views compare against it to detect that
+// they have expired. A frame never moves to another VM, because objects retained by the earlier VM still point to it.
 type frame struct {
 	s  *Scope
 	vm *js.VM
@@ -20,12 +19,12 @@ type frame struct {
 
 	hook   int
 	loops  []string
-	late   *late      // what is to be done after the hook, or nil
-	pumped goja.Value // the promise of an answer that the script still makes, or nil
-	// up is the answer that the running responseModifier works on, else nil.
+	late   *late      // the hook's background work, or nil
+	pumped goja.Value // the promise of a body that the script is still generating, or nil
+	// up is the upstream response while responseModifier runs, and nil otherwise.
 	up *upstream
 
-	// The objects, nil until a script asks for them.
+	// The JavaScript objects, nil until first use.
 	ctxObj, requestObj, responseObj, upstreamObj, queryObj *goja.Object
 	requestHeaders                                         headers.View
 	responseHeaders, upstreamHeaders                       *headers.View
@@ -34,7 +33,7 @@ type frame struct {
 	locals, ctxBag, requestBag, responseBag bag
 }
 
-// bind returns the frame for running on vm, the one used before if it is the same VM.
+// bind returns the frame for vm, reusing the previous one if the VM is the same.
 func (s *Scope) bind(vm *js.VM) *frame {
 	if s.frame != nil && s.frame.vm == vm {
 		return s.frame
@@ -48,8 +47,8 @@ func (s *Scope) bind(vm *js.VM) *frame {
 	return f
 }
 
-// Namespace names the namespace that the running script belongs to. Host modules
-// that keep data per namespace ask the scope of the VM for it.
+// Namespace returns the namespace of the running script. Host modules with per-namespace data get it from the VM's
+// scope.
 func (f *frame) Namespace() string {
 	if ns := f.s.info.Namespace; ns != nil {
 		return ns.Name
@@ -57,19 +56,18 @@ func (f *frame) Namespace() string {
 	return ""
 }
 
-// Loops is the header Cdn-Loop that the request had when the hook began: what it leaves to be done must not look
-// at the request any more.
+// Loops returns the request's CDN-Loop header as of the start of the hook. It is saved because background work must
+// not access the request.
 func (f *frame) Loops() []string { return f.loops }
 
-// Check implements headers.Guard: it throws unless f is the frame that its VM runs
-// now and the request still is there.
+// Check implements headers.Guard. It throws unless f is its VM's current frame and the request is still available.
 func (f *frame) Check() {
 	if !f.running() || f.late.begun() {
 		f.vm.ThrowType("request is finished")
 	}
 }
 
-// running tells whether f is the frame that its VM runs now.
+// running reports whether f is its VM's current frame.
 func (f *frame) running() bool {
 	now, _ := f.vm.Scope().(*frame)
 	return now == f
@@ -80,8 +78,8 @@ func (f *frame) object(view goja.DynamicObject) *goja.Object {
 	return f.c.rt.NewDynamicObject(view)
 }
 
-// bag holds the properties that scripts add to one of the views. Between hooks it
-// is only JSON, so that what a hook leaves behind does not depend on the VM.
+// bag holds the properties that scripts add to a view. It is stored as JSON between hooks, so that it does not depend
+// on a VM.
 type bag struct{ obj *goja.Object }
 
 // open returns the bag's object, with what earlier hooks left in it.
@@ -108,7 +106,7 @@ func (b *bag) get(f *frame, kept *[]byte, key string) goja.Value {
 	return b.open(f, kept).Get(key)
 }
 
-// own tells whether a script has put key into the bag.
+// own reports whether a script has put key into the bag.
 func (b *bag) own(f *frame, kept *[]byte, key string) bool {
 	if b.obj == nil && *kept == nil {
 		return false
@@ -127,7 +125,7 @@ func (b *bag) delete(f *frame, kept *[]byte, key string) bool {
 	return b.open(f, kept).Delete(key) == nil
 }
 
-// close turns the bag into JSON. What JSON cannot hold (functions, cycles) is lost.
+// close serializes the bag as JSON. Values that JSON cannot represent (functions, cycles) are lost.
 func (b *bag) close(f *frame, kept *[]byte) {
 	if b.obj == nil {
 		return
@@ -145,7 +143,7 @@ func (b *bag) close(f *frame, kept *[]byte) {
 	*kept = data
 }
 
-// bagged tells whether the running hook has touched a bag.
+// bagged reports whether the running hook has touched a bag.
 func (f *frame) bagged() bool {
 	return f.locals.obj != nil || f.ctxBag.obj != nil || f.requestBag.obj != nil || f.responseBag.obj != nil
 }
@@ -161,7 +159,7 @@ func (f *frame) closeBags() {
 	f.responseBag.close(f, &f.s.bags().response)
 }
 
-// dropBags forgets what a hook that failed has put into the bags.
+// dropBags discards a failed hook's changes to the bags.
 func (f *frame) dropBags() {
 	f.locals, f.ctxBag, f.requestBag, f.responseBag = bag{}, bag{}, bag{}, bag{}
 }

@@ -14,23 +14,22 @@ const (
 
 // Hook describes one of the functions that the gateway looks for in a module.
 type Hook struct {
-	// Name is what the function is called in a module.
+	// Name is the function's name in a module.
 	Name string
 	// Alias is another name that is accepted, or empty.
 	Alias string
-	// Member is the name of a method of the default export that takes the place of
-	// the hook, with parameters of its own, or empty.
+	// Member names a method of the default export that can replace the hook, with its own parameters. It may be
+	// empty.
 	Member string
-	// Lenient says that something else than a function may have the name: modules were written before
-	// there was the hook.
+	// Lenient allows an export of this name that is not a function, for modules that predate the hook.
 	Lenient bool
 	// Params are the names of its parameters.
 	Params []string
-	// Doc says, in one sentence for module authors, what it is for.
+	// Doc is a one-sentence description for module authors.
 	Doc string
 }
 
-// Hooks are the hooks. Lookup, metrics, docs and types range over this table.
+// Hooks lists all hooks. Lookup, metrics, docs and types range over this table.
 var Hooks = [...]Hook{
 	FetchUpstream: {
 		Name: "fetchUpstream", Alias: "fetchUpstreamUrl", Params: []string{"ctx"},

@@ -7,31 +7,29 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// Info is what a Scope is told about the request it is for. The gateway fills
-// it from its compiled table; nothing in it is changed by scripts.
+// Info describes the request of a Scope. The gateway fills it from its compiled table; scripts do not modify it.
 type Info struct {
 	// RemoteAddr is the address of the client without a port, as trusted proxies report it.
 	RemoteAddr string
 	// Params are the parameters of the route's pattern, "*" for the wildcard rest.
 	Params []urlpath.Param
-	// Options are what ctx.options shows, an object of JSON, or nil.
+	// Options is the JSON object behind ctx.options, or nil.
 	Options json.RawMessage
-	// State is what the scripts of the request share; nil if there is only this one.
+	// State is shared by the request's scripts. It may be nil if there is only one.
 	State *State
 	// MaxBody is how many bytes of a body a script may buffer. Zero means no limit.
 	MaxBody int64
-	// Late says that the scripts may use ctx.waitUntil. Without it, what they leave to be done ends with
-	// the request.
+	// Late is true if the scripts may use ctx.waitUntil. Otherwise their background work ends with the request.
 	Late bool
-	// Service is what ctx.service() shows, or nil for a route without a service.
+	// Service backs ctx.service(). It is nil for a route without a service.
 	Service *resource.Service
-	// Route is what ctx.route() shows, or nil where there is no route.
+	// Route backs ctx.route(). It is nil if there is no route.
 	Route *resource.Route
-	// Namespace is what ctx.namespace() shows, or nil where there is no namespace.
+	// Namespace backs ctx.namespace(). It is nil if there is no namespace.
 	Namespace *resource.Namespace
 }
 
-// serviceFields lists what ctx.service() has, under the names of the resource's JSON.
+// serviceFields lists the properties of ctx.service(), named as in the resource's JSON.
 func serviceFields(s *resource.Service) []field {
 	return []field{
 		{"name", s.Name},

@@ -11,23 +11,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 )
 
-// late is what a hook leaves to be done when it has ended: the promises of ctx.waitUntil.
+// late is the background work that outlives a hook: the promises passed to ctx.waitUntil.
 type late struct {
 	f        *frame
 	run      *js.Run // nil as long as the hook runs
 	promises []goja.Value
 
-	// If there is a cancel, the call does not run under the context of the request, but ends with it
-	// unless it is released.
+	// If cancel is set, the call's context is detached from the request's, but is still canceled with it until
+	// released is set.
 	cancel   context.CancelCauseFunc
 	attached func() bool
 	released atomic.Bool
 
-	watches []func() bool // what ends those of whenGone
+	watches []func() bool // the stop functions of whenGone
 }
 
-// enter readies f for a hook, and returns the context to run it under. If it may leave something to be
-// done, that outlives the request.
+// enter prepares f for a hook and returns the context to run it in. With mayLeave, the context can outlive the
+// request.
 func (f *frame) enter(mayLeave bool) context.Context {
 	request := f.s.r.Context()
 	f.late, f.claimsObj, f.consumerObj, f.loops = nil, nil, nil, f.s.r.Header["Cdn-Loop"]
@@ -45,7 +45,7 @@ func (f *frame) enter(mayLeave bool) context.Context {
 	return ctx
 }
 
-// waitUntil is ctx.waitUntil(promise).
+// waitUntil implements ctx.waitUntil(promise).
 func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 	f, ok := c.vm.Scope().(*frame)
 	if !ok {
@@ -59,8 +59,8 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// whenGone calls fn when the client leaves before it has its answer. The script is told by that, and
-// ends by itself.
+// whenGone calls fn if the client disconnects before it gets its response. fn notifies the script, which is then left
+// to end by itself.
 func (l *late) whenGone(fn func()) {
 	if l.begun() {
 		return
@@ -69,7 +69,7 @@ func (l *late) whenGone(fn func()) {
 	l.watches = append(l.watches, context.AfterFunc(l.f.s.r.Context(), fn))
 }
 
-// answered ends what only matters until the hook has ended: the client may leave.
+// answered stops watching for a client disconnect once the hook has ended.
 func (l *late) answered() {
 	if l == nil {
 		return
@@ -93,7 +93,7 @@ func (l *late) end() {
 	}
 }
 
-// leave hands a call that has settled over to [Scope.Linger], if there is something to be done.
+// leave hands a settled call over to [Scope.Linger] if it has background work, and reports whether it did.
 func (l *late) leave(r *js.Run, err error) bool {
 	if l == nil || len(l.promises) == 0 {
 		return false
@@ -107,15 +107,15 @@ func (l *late) leave(r *js.Run, err error) bool {
 	return false
 }
 
-// begun tells whether the hook has ended, so that nothing of the request is there any more.
+// begun reports whether the background phase has begun, in which the request is no longer available.
 func (l *late) begun() bool { return l != nil && l.run != nil }
 
-// Lingers tells whether the last hook has left something to be done on its VM. No other hook can run there.
+// Lingers reports whether the last hook left background work on its VM. If so, no other hook can run on that VM.
 func (s *Scope) Lingers() bool { return s.late != nil }
 
-// Linger returns what the last hook has left to be done on its VM, nil if there is nothing. It may be
-// called on another goroutine while the request goes on elsewhere, and takes at most the time that
-// the hook had left. The VM can be given back after it.
+// Linger returns a function that finishes the last hook's background work, or nil if there is none. The function may
+// run on another goroutine while the request continues, and takes at most the hook's remaining time. The VM can be
+// released when it returns.
 func (s *Scope) Linger() (finish func()) {
 	l := s.late
 	if l == nil {
@@ -125,8 +125,7 @@ func (s *Scope) Linger() (finish func()) {
 	return l.finish
 }
 
-// finish waits for the promises, those included that are added meanwhile, until the
-// time of the call is up.
+// finish awaits the promises, including any added meanwhile, until the call times out.
 func (l *late) finish() {
 	defer l.end()
 	vm, failures := l.f.vm, 0
@@ -141,5 +140,5 @@ func (l *late) finish() {
 	headers.Forget(vm)
 }
 
-// maxLogged is of how many failed promises of one answer the log tells.
+// maxLogged is the maximum number of rejected promises logged per call.
 const maxLogged = 10

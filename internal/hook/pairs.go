@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// pairs are the parameters of a query in their order. What a script does not
-// touch keeps the bytes that the client sent, even where they do not parse.
+// pairs holds query parameters in order. Those that a script does not touch keep the client's exact bytes, even if
+// they are malformed.
 type pairs struct {
 	list  []pair
 	write func(rawQuery string) // where changes go; nil if nowhere
 }
 
-// pair is one parameter; raw is how it was written, empty once it was changed.
+// pair is one parameter. raw is its original encoding, or empty after a change.
 type pair struct {
 	name, value string
 	raw         string
@@ -54,7 +54,7 @@ func (p *pairs) values(name string) []string {
 	return values
 }
 
-// names are the names, each once, in order.
+// names returns the distinct names, in order.
 func (p *pairs) names() []string {
 	var names []string
 	for i := range p.list {
@@ -65,7 +65,7 @@ func (p *pairs) names() []string {
 	return names
 }
 
-// set gives name the values, in the place where it was first.
+// set replaces the values of name, at the position of its first occurrence.
 func (p *pairs) set(name string, values ...string) {
 	at := slices.IndexFunc(p.list, func(q pair) bool { return q.name == name && !q.bad })
 	if at < 0 {
@@ -99,7 +99,7 @@ func (p *pairs) changed() {
 	}
 }
 
-// raw is the query as it is sent: in order, untouched parts as they came.
+// raw returns the query string to send: in order, with untouched parameters unchanged.
 func (p *pairs) raw() string {
 	var b strings.Builder
 	for i, q := range p.list {
@@ -117,7 +117,7 @@ func (p *pairs) raw() string {
 	return b.String()
 }
 
-// encode is url.Values.Encode, which is what query.encode() has always been: sorted by name.
+// encode sorts by name like url.Values.Encode, as query.encode() always has.
 func (p *pairs) encode() string {
 	values := make(url.Values, len(p.list))
 	for _, q := range p.list {

@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
-// queryView is what request.query and ctx.query() are: parameters of a URL.
+// queryView backs request.query and ctx.query().
 type queryView struct {
 	f     *frame
 	pairs *pairs
@@ -19,7 +19,7 @@ type queryView struct {
 
 var _ goja.DynamicObject = (*queryView)(nil)
 
-// pairs returns the parameters of the request, parsed when first asked for.
+// pairs returns the request's query parameters, parsing them on first use.
 func (s *Scope) pairs() *pairs {
 	if s.query == nil {
 		s.query = &pairs{list: parsePairs(s.r.URL.RawQuery), write: func(raw string) { s.r.URL.RawQuery = raw }}
@@ -33,7 +33,7 @@ func (s *Scope) setQuery(list []pair) {
 	p.changed()
 }
 
-// query returns the object over the request's query.
+// query returns the view of the request's query.
 func (f *frame) query() *goja.Object {
 	if f.queryObj == nil {
 		f.queryObj = f.queryOver(f.s.pairs())
@@ -41,14 +41,14 @@ func (f *frame) query() *goja.Object {
 	return f.queryObj
 }
 
-// queryOver makes a view over any parameters.
+// queryOver returns a view of p.
 func (f *frame) queryOver(p *pairs) *goja.Object {
 	obj := f.object(&queryView{f, p})
 	f.vm.Must(obj.SetPrototype(f.c.queryPrototype()))
 	return obj
 }
 
-// queryFrom reads a value assigned to request.query: text, another query, or an object of names and values.
+// queryFrom converts a value assigned to request.query: a string, another query, or an object of names and values.
 func (f *frame) queryFrom(v goja.Value) []pair {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -77,11 +77,10 @@ func (f *frame) queryFrom(v goja.Value) []pair {
 	return list
 }
 
-// queryText is a query that a script has written, with everything escaped that would end it on the
-// wire, as URLs in browsers do it.
+// queryText escapes the characters in a script's query string that would end it on the wire, as browsers do.
 func queryText(s string) string { return text.PercentEncode(strings.TrimPrefix(s, "?"), `"#<>`) }
 
-// texts is a value as strings: the items of an array, else the value itself.
+// texts converts an array to one string per item, and any other value to a single string.
 func (c *vmCache) texts(v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
 	if !ok || js.ClassName(obj) != "Array" {
@@ -102,7 +101,7 @@ func (v *queryView) Get(key string) goja.Value {
 		return fn
 	}
 	if native.IsObjectMember(key) {
-		return nil // its prototype has it
+		return nil // inherited from the prototype
 	}
 	value, ok := v.pairs.get(key)
 	if !ok {
@@ -203,7 +202,7 @@ var queryMethods = map[string]method{
 	}},
 }
 
-// queryPrototype adds what dynamic objects cannot have themselves: Symbol.iterator.
+// queryPrototype returns a prototype with Symbol.iterator, which dynamic objects cannot define themselves.
 func (c *vmCache) queryPrototype() *goja.Object {
 	if c.queryProto == nil {
 		c.queryProto = native.Iterable(c.vm, func(call goja.FunctionCall) goja.Value { return queryEntries(c, call) })
@@ -235,13 +234,12 @@ func deleteQuery(c *vmCache, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// queryJSON is what JSON has of a query: names with their first values, also those names that
-// are hidden behind a method otherwise.
+// queryJSON implements query.toJSON. It maps each name to its first value, including names that a method shadows.
 func queryJSON(c *vmCache, call goja.FunctionCall) goja.Value {
 	obj, p := c.rt.NewObject(), c.queryOf(call.This).pairs
 	for _, name := range p.names() {
 		value, _ := p.get(name)
-		// Set would take __proto__ for the prototype. A new plain object takes everything.
+		// Set would treat __proto__ as the prototype. This cannot fail on a new plain object.
 		_ = obj.DefineDataProperty(name, c.str(value), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE)
 	}
 	return obj

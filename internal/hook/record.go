@@ -14,8 +14,8 @@ type field struct {
 	value any
 }
 
-// record shows plain data of the gateway to scripts, read-only. The names with a
-// suffix ",omitempty", which the original gateway had, are understood but not listed.
+// record is a read-only view of gateway data. Names with the original gateway's ",omitempty" suffix are accepted but
+// not enumerated.
 type record struct {
 	f      *frame
 	fields []field

@@ -54,7 +54,7 @@ func (v *requestView) Get(key string) goja.Value {
 		return f.c.rt.ToValue(r.ContentLength)
 	case "tls":
 		return f.tls()
-	case "body": // the successor's spelling of readBody, as text
+	case "body": // the successor gateway's form of readBody, as a string
 		data := f.s.body.read(f)
 		return f.c.rt.ToValue(string(data))
 	}
@@ -99,7 +99,7 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 	return true
 }
 
-// textArg is a value that must be a string.
+// textArg returns v as a string, and throws if it is not one.
 func (f *frame) textArg(what string, v goja.Value) string {
 	if !goja.IsString(v) {
 		f.vm.ThrowType("%s: expected a string, got %s", what, native.TypeName(v))
@@ -107,11 +107,11 @@ func (f *frame) textArg(what string, v goja.Value) string {
 	return v.String()
 }
 
-// methodArg reads a method that can be sent to an upstream.
+// methodArg validates a method for an upstream request.
 func (f *frame) methodArg(v goja.Value) string {
 	method := strings.ToUpper(f.textArg("request.method", v))
 	switch {
-	case !httpguts.ValidHeaderFieldName(method): // a method is a token, as names of headers are
+	case !httpguts.ValidHeaderFieldName(method): // methods and header names are both tokens
 		f.vm.ThrowType("request.method: %q is not a method", v.String())
 	case method == http.MethodConnect:
 		f.vm.ThrowType("request.method: CONNECT is for proxies and cannot be sent to an upstream")
@@ -119,11 +119,11 @@ func (f *frame) methodArg(v goja.Value) string {
 	return method
 }
 
-// setPath changes the path. It is the decoded path, as reading it gives it; what is left of the
-// client's is sent as the client wrote it.
+// setPath sets the decoded path, the form in which scripts read it. Unchanged parts keep the client's original
+// escaping.
 func (f *frame) setPath(path string) {
 	u := f.s.r.URL
-	added := func(characters string) bool { // by the script: a client may have them escaped
+	added := func(characters string) bool { // by the script; the client may have sent them escaped
 		return strings.ContainsFunc(path, func(r rune) bool { return strings.ContainsRune(characters, r) && !strings.ContainsRune(u.Path, r) })
 	}
 	switch {
@@ -172,9 +172,8 @@ func (v *requestView) Keys() []string {
 	return requestKeys
 }
 
-// requestFunction is ctx.request: called, it returns the request object, whose
-// fields can also be read and set on the function itself. One per VM: it reaches
-// the request through the frame that runs.
+// requestFunction returns ctx.request, a function that returns the request object and also exposes that object's
+// fields as its own. There is one per VM; it finds the request through the current frame.
 func (c *vmCache) requestFunction() goja.Value {
 	if c.callableRequest != nil {
 		return c.callableRequest
@@ -185,8 +184,8 @@ func (c *vmCache) requestFunction() goja.Value {
 	return fn
 }
 
-// requestFields stands in the prototype chain of ctx.request. It cannot be a
-// dynamic object, which is not told what is assigned to its heirs.
+// requestFields returns the proxy in the prototype chain of ctx.request. A dynamic object would not work, because it
+// does not see assignments to objects that inherit from it.
 func (c *vmCache) requestFields(functions *goja.Object) goja.Proxy {
 	return c.rt.NewProxy(c.rt.CreateObject(functions), &goja.ProxyTrapConfig{
 		Get: func(target *goja.Object, key string, _ goja.Value) goja.Value {
@@ -229,7 +228,7 @@ var requestMethods = map[string]method{
 	}},
 }
 
-// bodyAllowed tells whether an answer with this status may have a body.
+// bodyAllowed reports whether a response with this status may have a body.
 func bodyAllowed(status int) bool {
 	return status >= 200 && status != http.StatusNoContent && status != http.StatusNotModified
 }

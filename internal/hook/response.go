@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// responseView is what ctx.response() returns: the answer that a script gives itself.
+// responseView backs ctx.response(), the response that a script writes itself.
 type responseView frame
 
 var _ goja.DynamicObject = (*responseView)(nil)
@@ -51,7 +51,7 @@ func (v *responseView) Get(key string) goja.Value {
 	return f.responseBag.get(f, &f.s.bags().response, key)
 }
 
-// Set implements goja.DynamicObject: statusCode and locals have a meaning, unknown properties are kept.
+// Set implements goja.DynamicObject. statusCode and locals are special; unknown properties are kept for later hooks.
 func (v *responseView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
 	f.Check()
@@ -95,7 +95,7 @@ func (v *responseView) Keys() []string {
 	return responseKeys
 }
 
-// statusArg reads a status that a script chose.
+// statusArg validates a status code from a script.
 func (f *frame) statusArg(what string, v goja.Value) int {
 	n := v.ToNumber().ToFloat()
 	if n != float64(int(n)) || n < 200 || n > 599 {
@@ -125,14 +125,13 @@ func (f *frame) write(data []byte) {
 	if err == nil && s.r.Method != http.MethodHead {
 		f.vm.Progress(false)
 	}
-	// An answer that has no body by its status or method swallows what is sent.
+	// Writes are discarded if the status or method allows no body.
 	if err != nil && !errors.Is(err, http.ErrBodyNotAllowed) {
 		f.vm.Throw(err)
 	}
 }
 
-// redirectTo answers with a redirect, as http.Redirect does. Relative targets are
-// resolved against the path of the request.
+// redirectTo sends a redirect, as http.Redirect does. Relative targets are resolved against the path of the request.
 func (f *frame) redirectTo(target string, status int) {
 	s := f.s
 	if s.wrote {
@@ -230,10 +229,10 @@ var responseMethods = map[string]method{
 	"getCookies": {Arity: 0, Call: getCookies},
 }
 
-// redirectArgs reads the target and, where status is given, a status beside it.
+// redirectArgs returns the redirect target and, if status is not nil, stores the optional status argument in it.
 func redirectArgs(f *frame, what string, call goja.FunctionCall, status *int) string {
 	target, chosen := call.Argument(0), call.Argument(1)
-	if goja.IsNumber(target) && goja.IsString(chosen) { // as other frameworks have it
+	if goja.IsNumber(target) && goja.IsString(chosen) { // the argument order of other frameworks
 		target, chosen = chosen, target
 	}
 	if goja.IsUndefined(target) || goja.IsNull(target) {
@@ -249,7 +248,7 @@ func redirectArgs(f *frame, what string, call goja.FunctionCall, status *int) st
 	return target.String()
 }
 
-// sendBody is send and end: without an argument an answer without a body.
+// sendBody implements response.send and response.end. Without an argument, it sends no body.
 func sendBody(c *vmCache, what string, call goja.FunctionCall) goja.Value {
 	f := c.current()
 	var data []byte

@@ -8,10 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// ResponseRun is a responseModifier that has been started. It exists for callers
-// that have the head of an answer before its body: they start the hook with a
-// response whose Body is nil, and if it then is not done, Deliver the body later
-// and Finish. All on one goroutine.
+// ResponseRun is a running responseModifier. It is for callers that have a response's headers before its body: they
+// start the hook with a nil Body and, if it is not done yet, call Deliver later and then Finish. All calls must be on
+// one goroutine.
 type ResponseRun struct {
 	f   *frame
 	up  *upstream
@@ -31,27 +30,27 @@ func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response) *ResponseR
 	return &ResponseRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.context(), f.upstream())}
 }
 
-// Keep is for headers of the answer that are not of whoever has given it. When the hook returns
-// a Response to take its place, restore adds them, unless that has them too.
+// Keep preserves response headers that did not come from the upstream. If the hook returns a replacement Response,
+// restore adds them back; headers of that Response take precedence.
 func (r *ResponseRun) Keep(restore func(http.Header)) { r.up.keep = restore }
 
-// Wait goes on with the hook until it has settled or waits for the body.
+// Wait runs the hook until it settles or waits for the body.
 func (r *ResponseRun) Wait() { r.run.WaitUntil(r.WantsBody) }
 
-// Resume goes on with the hook as far as it gets without waiting, and tells whether it has settled:
-// also because its time is up.
+// Resume runs the hook as far as it can without blocking, and reports whether it has settled, which includes timing
+// out.
 func (r *ResponseRun) Resume() bool { return r.run.Resume() }
 
-// Done tells whether the hook has settled.
+// Done reports whether the hook has settled.
 func (r *ResponseRun) Done() bool { return r.run.Done() }
 
-// WantsBody tells whether the hook waits for a body that is to be delivered.
+// WantsBody reports whether the hook is waiting for Deliver.
 func (r *ResponseRun) WantsBody() bool { return r.up.deliver != nil }
 
-// Replaced tells whether the hook has put another body in place of the answer's.
+// Replaced reports whether the hook has replaced the response body.
 func (r *ResponseRun) Replaced() bool { return r.up.wrote }
 
-// Deliver gives the hook the body of the answer, still encoded as its header says.
+// Deliver passes the response body to the hook, still in its content coding.
 func (r *ResponseRun) Deliver(body []byte) {
 	var err error
 	if limit := r.up.limit; limit > 0 && int64(len(body)) > limit {
@@ -61,7 +60,7 @@ func (r *ResponseRun) Deliver(body []byte) {
 	r.deliver(body, err)
 }
 
-// Refuse tells the hook why there is no body to wait for. That of the answer is left alone.
+// Refuse fails the hook's reads of the body with the given error. The response's body is not changed.
 func (r *ResponseRun) Refuse(why error) {
 	r.deliver(nil, why)
 }
@@ -83,8 +82,7 @@ func (r *ResponseRun) deliver(body []byte, err error) {
 	}
 }
 
-// Abandon gives the hook up: there is no answer any more that it could change. It takes the place
-// of Finish.
+// Abandon cancels the hook when there is no longer a response to modify. Call it instead of Finish.
 func (r *ResponseRun) Abandon() {
 	_ = r.f.end(r.run, nil)
 	r.f.late.answered()
@@ -92,8 +90,8 @@ func (r *ResponseRun) Abandon() {
 	r.f.dropBags()
 }
 
-// Finish waits for the hook and leaves the answer as it is to be sent on. A body
-// that was not delivered and not replaced is nil.
+// Finish waits for the hook and prepares the response for sending. Its Body is nil if it was neither delivered nor
+// replaced.
 func (r *ResponseRun) Finish() error {
 	f := r.f
 	v, err := r.run.Wait()

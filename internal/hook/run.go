@@ -17,8 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// FetchUpstream runs the hook of that name and returns the URL it chose. When it
-// has answered the request instead, there is no URL.
+// FetchUpstream runs the fetchUpstream hook and returns the URL it chose, or nil if it responded to the request
+// instead.
 func (s *Scope) FetchUpstream(vm *js.VM) (*url.URL, error) {
 	var target *url.URL
 	err := s.call(vm, FetchUpstream, func(f *frame, v goja.Value) error {
@@ -35,8 +35,7 @@ func (s *Scope) FetchUpstream(vm *js.VM) (*url.URL, error) {
 	return target, err
 }
 
-// RequestModifier runs the hook of that name. When it has answered the request,
-// the upstream must not be called.
+// RequestModifier runs the requestModifier hook. If the hook has responded, the upstream must not be called.
 func (s *Scope) RequestModifier(vm *js.VM) (answered bool, err error) {
 	if err := s.call(vm, RequestModifier, (*frame).respond); err != nil {
 		return s.wrote, err
@@ -44,8 +43,8 @@ func (s *Scope) RequestModifier(vm *js.VM) (answered bool, err error) {
 	return s.settle(0), nil
 }
 
-// RequestHandler runs the hook of that name. A handler that has written nothing
-// has answered with 204, or with the status it chose.
+// RequestHandler runs the requestHandler hook. If the hook writes nothing, the response has the status that it set,
+// or 204.
 func (s *Scope) RequestHandler(vm *js.VM) error {
 	handle := func(vm *js.VM) error { return s.call(vm, RequestHandler, (*frame).respond) }
 	if vm.Member(RequestHandler) {
@@ -58,9 +57,8 @@ func (s *Scope) RequestHandler(vm *js.VM) error {
 	return nil
 }
 
-// ErrorHandler runs the hook of that name with the error that has ended the
-// request: the value that was thrown if it lives on vm, else an Error that says
-// the same.
+// ErrorHandler runs the errorHandler hook with the error that ended the request: the thrown value if it belongs to
+// vm, or else an equivalent Error.
 func (s *Scope) ErrorHandler(vm *js.VM, cause error) (answered bool, err error) {
 	f := s.bind(vm)
 	if err := s.run(f, ErrorHandler, (*frame).respond, f.context(), f.causeValue(cause)); err != nil {
@@ -69,14 +67,14 @@ func (s *Scope) ErrorHandler(vm *js.VM, cause error) (answered bool, err error) 
 	return s.settle(0), nil
 }
 
-// ResponseModifier runs the hook of that name over the answer of the upstream,
-// which it changes in place. After an error resp still has a body to close.
+// ResponseModifier runs the responseModifier hook, which modifies resp in place. After an error, resp.Body must still
+// be closed.
 func (s *Scope) ResponseModifier(vm *js.VM, resp *http.Response) error {
 	return s.StartResponseModifier(vm, resp).Finish()
 }
 
-// settle tells whether the request has been answered. A status that was chosen is
-// an answer without a body; fallback, if it is not 0, answers what is still open.
+// settle reports whether a response has been sent. If none has, it first sends an empty one with the status that the
+// script set, or else with fallback unless that is 0.
 func (s *Scope) settle(fallback int) (answered bool) {
 	switch {
 	case s.wrote:
@@ -94,7 +92,7 @@ func (s *Scope) call(vm *js.VM, hook int, result func(*frame, goja.Value) error)
 	return s.run(f, hook, result, f.context())
 }
 
-// run runs a hook to its end. result gets what it has returned, if that can matter.
+// run runs a hook to completion, and passes its return value to result if the value can matter.
 func (s *Scope) run(f *frame, hook int, result func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook, s.unsent = hook, false
 	ctx := f.enter(s.info.Late)
@@ -119,7 +117,7 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 			err = r.Do(func() error {
 				f.closeBags()
 				if result != nil {
-					f.vm.Must(result(f, v)) // so that the error says in which hook of which module
+					f.vm.Must(result(f, v)) // throw, so that the error names the hook and module
 				}
 				return nil
 			})
@@ -131,17 +129,16 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 	return f.end(r, err)
 }
 
-// flush sends what has been written so far, where that is possible. It is called
-// when a hook waits: what is written last goes out with its length.
+// flush flushes pending output, if supported. It is called only when a hook waits, so that a response written without
+// waiting can be sent with a Content-Length.
 func (f *frame) flush() {
 	if f.s.unsent {
 		f.s.unsent = false
-		_ = http.NewResponseController(f.s.w).Flush() // it says whether it is supported
+		_ = http.NewResponseController(f.s.w).Flush() // flushing may be unsupported
 	}
 }
 
-// end ends a call and remembers how it failed. A call that has left something to be done goes on:
-// see [Scope.Linger].
+// end ends a call and records its error. A call with background work keeps running; see [Scope.Linger].
 func (f *frame) end(r *js.Run, err error) error {
 	if err != nil {
 		f.s.breakOff(err)
@@ -150,7 +147,7 @@ func (f *frame) end(r *js.Run, err error) error {
 		f.s.failed, f.s.failedOn = failed, f.vm
 		f.dropBags()
 		if !f.s.wrote {
-			f.s.status = 0 // what it chose dies with it
+			f.s.status = 0 // discard the failed hook's status
 		}
 	}
 	if f.late.leave(r, err) {
@@ -164,7 +161,7 @@ func (f *frame) end(r *js.Run, err error) error {
 	return err
 }
 
-// target reads what fetchUpstream has returned.
+// target parses the return value of fetchUpstream.
 func (f *frame) target(v goja.Value) (*url.URL, error) {
 	raw := ""
 	switch obj, ok := v.(*goja.Object); {
@@ -198,8 +195,8 @@ func (f *frame) target(v goja.Value) (*url.URL, error) {
 	return u, nil
 }
 
-// RunScheduled runs the hook scheduled for a time that its schedule has. If the script has left something to
-// be done with ctx.waitUntil, finish does it; the VM can be given back after that.
+// RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, finish completes
+// that work; the VM can be released afterwards.
 func RunScheduled(ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time) (finish func(), err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", http.NoBody)
 	if err != nil {
@@ -211,7 +208,7 @@ func RunScheduled(ctx context.Context, vm *js.VM, info Info, schedule string, du
 	f.hook = Scheduled
 	run := vm.StartWith(f.enter(true), Scheduled, f, func() []goja.Value {
 		event := f.c.rt.NewObject()
-		_ = event.Set("cron", schedule) // a new plain object takes everything
+		_ = event.Set("cron", schedule) // cannot fail on a new plain object
 		_ = event.Set("scheduledTime", due.UnixMilli())
 		return []goja.Value{event, f.c.environment(), f.context()}
 	})
@@ -220,8 +217,8 @@ func RunScheduled(ctx context.Context, vm *js.VM, info Info, schedule string, du
 	return s.Linger(), err
 }
 
-// causeValue is what errorHandler gets as its second argument. An error that is not a script's has
-// the status that the client would get, if it knows one (method HTTPStatus).
+// causeValue returns the second argument of errorHandler. An error that does not come from a script gets a status
+// property if it has an HTTPStatus method: the status that the client would receive.
 func (f *frame) causeValue(cause error) goja.Value {
 	var script *js.Error
 	if !errors.As(cause, &script) {
@@ -230,11 +227,11 @@ func (f *frame) causeValue(cause error) goja.Value {
 			error
 			HTTPStatus() int
 		}](cause); ok {
-			_ = obj.Set("status", s.HTTPStatus()) // an Error of the language takes it
+			_ = obj.Set("status", s.HTTPStatus()) // cannot fail on a built-in Error
 		}
 		return obj
 	}
-	if script.Value != nil && script == f.s.failed && f.vm == f.s.failedOn { // the pointer tells that it is the very error
+	if script.Value != nil && script == f.s.failed && f.vm == f.s.failedOn { // the same error, by pointer identity
 		return script.Value
 	}
 	name, message, named := strings.Cut(script.Message, ": ")
@@ -243,13 +240,13 @@ func (f *frame) causeValue(cause error) goja.Value {
 	}
 	obj := f.vm.Error(errors.New(message))
 	if name != "Error" {
-		_ = obj.Set("name", name) // an Error of the language takes it
+		_ = obj.Set("name", name) // cannot fail on a built-in Error
 	}
 	return obj
 }
 
-// causeText is the message of an error that is not a script's. What went wrong on
-// the network is told without the layers around it, as scripts have always seen it.
+// causeText returns the message of an error that does not come from a script. Network errors are unwrapped, which is
+// how scripts have always seen them.
 func causeText(cause error) string {
 	if op, ok := errors.AsType[*net.OpError](cause); ok {
 		return op.Error()

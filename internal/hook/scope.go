@@ -9,22 +9,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Scope is one request as scripts see it. It is made once per request, may be
-// run on several VMs one after the other, and is used by one goroutine at a time.
-// It has 512 bytes: a larger object with pointers takes longer to allocate.
+// Scope is the scripts' view of one request. It is created once per request, may run on several VMs in turn, and is
+// used by one goroutine at a time. Keep it within 512 bytes: larger objects with pointers are slower to allocate.
 type Scope struct {
 	w    http.ResponseWriter
 	r    *http.Request
 	info Info
 
 	status int   // what response.status() chose, 0 if nothing
-	rest   *rest // of the answer, what is still to be sent; nil if there is nothing
-	broken error // why a script has not made all of the content
+	rest   *rest // the unsent response body, or nil
+	broken error // see Broken
 	body   requestBody
 	query  *pairs
 
-	wrote            bool // the header of the answer has been written
-	open             bool // the script that has sent the last piece may have wanted to send more
+	wrote            bool // the response header has been written
+	open             bool // the script that wrote last has not ended the response
 	unsent           bool // the running hook has written something that is not flushed
 	pathSet, hostSet bool
 	readClient       bool // see ReadClient
@@ -36,17 +35,16 @@ type Scope struct {
 
 	frame *frame
 	first frame
-	late  *late // what the last hook has left to be done, or nil
+	late  *late // the last hook's background work, or nil
 }
 
-// rest is content of an answer.
+// rest is a response body that has yet to be sent.
 type rest struct {
 	body io.ReadCloser
 	size int64 // -1 if it is not known
 }
 
-// NewScope makes the Scope of a request. Answers go to w; what scripts change in
-// the request is changed in r itself.
+// NewScope returns the Scope for a request. Responses are written to w, and scripts modify r in place.
 func NewScope(w http.ResponseWriter, r *http.Request, info Info) *Scope {
 	if info.State == nil {
 		info.State = new(State)
@@ -54,22 +52,22 @@ func NewScope(w http.ResponseWriter, r *http.Request, info Info) *Scope {
 	return &Scope{w: w, r: r, info: info}
 }
 
-// Answered tells whether a script has begun to answer the request.
+// Answered reports whether a script has started the response.
 func (s *Scope) Answered() bool { return s.wrote }
 
-// PathChanged tells whether a script has set request.path: then the path is the
-// script's own and no pattern needs to be stripped from it.
+// PathChanged reports whether a script has set request.path. If so, the route's pattern need not be stripped from the
+// path.
 func (s *Scope) PathChanged() bool { return s.pathSet }
 
-// HostChanged tells whether a script has set request.host: then the upstream gets
-// that host, whatever the route says about preserving the client's.
+// HostChanged reports whether a script has set request.host. If so, the upstream gets that host, regardless of the
+// route's preserveHost.
 func (s *Scope) HostChanged() bool { return s.hostSet }
 
-// Broken is why a script has not made all of the answer that it has begun, or nil.
+// Broken returns the error that kept a script from completing a response that it had started, or nil.
 func (s *Scope) Broken() error { return s.broken }
 
-// breakOff notes that a script has failed. What it has sent is whole only if it said so, or if
-// there is no content.
+// breakOff records a script failure. The response counts as truncated unless the script had ended it or it has no
+// body.
 func (s *Scope) breakOff(err error) {
 	if s.wrote && s.open && s.r.Method != http.MethodHead && bodyAllowed(cmp.Or(s.status, http.StatusOK)) {
 		s.broken = err
@@ -84,7 +82,7 @@ func (s *Scope) ID() string {
 	return s.info.State.id
 }
 
-// writeHeader sends the header of the answer once, with the status that was chosen or else fallback.
+// writeHeader sends the response header once, with the status that the script set or else fallback.
 func (s *Scope) writeHeader(fallback int) {
 	if s.wrote {
 		return
@@ -92,7 +90,7 @@ func (s *Scope) writeHeader(fallback int) {
 	s.writeHead(cmp.Or(s.status, fallback), -1)
 }
 
-// writeHead sends the header of an answer whose body has that length, -1 if it is not known.
+// writeHead sends the response header for a body of the given length, or -1 if unknown.
 func (s *Scope) writeHead(status int, length int64) {
 	s.wrote = true
 	header := s.w.Header()
@@ -107,6 +105,6 @@ func (s *Scope) writeHead(status int, length int64) {
 	s.w.WriteHeader(status)
 }
 
-// Framing are the headers that say where a message ends and what becomes of its connection. They
-// are the server's: what a script sets of them on an answer is dropped.
+// Framing lists the headers for message framing and connection management. The server controls them, so values that a
+// script sets on a response are dropped.
 var Framing = [...]string{"Content-Length", "Transfer-Encoding", "Connection", "Keep-Alive", "Trailer", "Upgrade"}

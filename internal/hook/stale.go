@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// aboutBody are the headers that speak about the body of a message. They are no longer true when
-// a script has put another in its place. Weak validators are among them: they promise that what a
-// client has kept is as good, and a script may have made it for somebody else.
+// aboutBody lists the headers that describe a body, and so become stale when a script replaces it. That includes weak
+// validators: they promise that a client's cached copy is equivalent, but a script may have generated it for a
+// different client.
 var aboutBody = [...]string{
 	"Etag", "Last-Modified", "Content-Range", "Accept-Ranges", "Content-Md5", "Digest", "Content-Digest", "Repr-Digest",
 }
 
-// bodyFacts is what the headers of an answer said of its body when it came.
+// bodyFacts holds the original values of the headers that describe a response body.
 type bodyFacts struct {
 	length []string
 	about  [len(aboutBody)][]string
@@ -26,7 +26,7 @@ func factsOf(h http.Header) bodyFacts {
 	return facts
 }
 
-// keepLength undoes what a script did to Content-Length: the body is as long as it came.
+// keepLength reverts a script's change to Content-Length, for an unchanged body.
 func (b *bodyFacts) keepLength(h http.Header) {
 	if b.length == nil {
 		delete(h, "Content-Length")
@@ -35,8 +35,7 @@ func (b *bodyFacts) keepLength(h http.Header) {
 	}
 }
 
-// dropStale removes from h what was said of the body that came; what a script has
-// said since stays.
+// dropStale removes the headers that describe the original body, except those that a script has changed.
 func (b *bodyFacts) dropStale(h http.Header) {
 	for i, name := range aboutBody {
 		if said := b.about[i]; len(said) > 0 && slices.Equal(said, h[name]) {
@@ -45,8 +44,7 @@ func (b *bodyFacts) dropStale(h http.Header) {
 	}
 }
 
-// dropEncoded removes from the header of a request what is only true of its body as the client has
-// encoded it.
+// dropEncoded removes the request headers that apply only to the body as the client encoded it.
 func dropEncoded(h http.Header) {
 	for _, name := range [...]string{"Content-Encoding", "Content-Md5", "Digest", "Content-Digest", "Repr-Digest"} {
 		delete(h, name)

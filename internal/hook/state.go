@@ -7,18 +7,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
-// State is what a request has for all scripts that run for it, one after the other, whatever their module.
-// The zero value is ready to use.
+// State is shared by all scripts that run for a request, one at a time, across modules. The zero value is ready to
+// use.
 type State struct {
-	// Claims are what ctx.claims shows: those of the token that was checked last, or nil.
+	// Claims backs ctx.claims. It holds the claims of the last verified token, or nil.
 	Claims map[string]any
-	// Consumer is what ctx.consumer shows, in JSON, or nil.
+	// Consumer is the JSON behind ctx.consumer, or nil.
 	Consumer []byte
 
-	// Failure is the first error of a hook, or nil, also if another hook has answered then.
+	// Failure is the first error from a hook, or nil. It stays set even if another hook then responds.
 	Failure error
 
-	// Watched says that somebody watches the request, and wants to know its Steps.
+	// Watched is true if the request is being tailed, so that its Steps are recorded.
 	Watched bool
 	Steps   []tail.Step
 
@@ -27,20 +27,20 @@ type State struct {
 	kept   *bags
 }
 
-// SetID sets what scripts get as the id of the request, instead of a random one.
+// SetID sets the request ID that scripts see, in place of a random one.
 func (s *State) SetID(id string) { s.id = id }
 
-// Step notes how long something took, if anybody watches.
+// Step records the duration of a step, if the request is watched.
 func (s *State) Step(began time.Time, kind, name string) {
 	if s != nil && s.Watched {
 		s.Steps = append(s.Steps, tail.Step{Name: kind + " " + name, Took: time.Since(began)})
 	}
 }
 
-// bags are what scripts have left on the views, as JSON between hooks.
+// bags holds the properties that scripts have added to the views, as JSON between hooks.
 type bags struct{ locals, ctx, request, response []byte }
 
-// bags returns what is kept. It is made for the few requests that need it.
+// bags allocates the bags on first use, since few requests need them.
 func (s *State) bags() *bags {
 	if s.kept == nil {
 		s.kept = new(bags)
@@ -48,7 +48,7 @@ func (s *State) bags() *bags {
 	return s.kept
 }
 
-// Clone is the state for a copy of the request that is served beside it.
+// Clone returns the state for a copy of the request that is served concurrently.
 func (s *State) Clone() State {
 	out := *s
 	out.values = maps.Clone(s.values)
@@ -59,5 +59,4 @@ func (s *State) Clone() State {
 	return out
 }
 
-// bags are those of the request.
 func (s *Scope) bags() *bags { return s.info.State.bags() }

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// tlsView is what request.tls shows.
+// tlsView is the JSON form of request.tls.
 type tlsView struct {
 	Version string      `json:"version"`
 	Cipher  string      `json:"cipher"`
@@ -22,7 +22,7 @@ type tlsView struct {
 	Client  *clientView `json:"client"`
 }
 
-// clientView is the certificate that a client has shown, and that was verified.
+// clientView describes a verified client certificate.
 type clientView struct {
 	Subject     string   `json:"subject"`
 	Issuer      string   `json:"issuer"`
@@ -31,7 +31,7 @@ type clientView struct {
 	Serial      string   `json:"serial"`
 }
 
-// tls is the value of request.tls: undefined for a request that came without.
+// tls returns the value of request.tls, which is undefined without TLS.
 func (f *frame) tls() goja.Value {
 	state := f.s.r.TLS
 	if state == nil {
@@ -42,7 +42,7 @@ func (f *frame) tls() goja.Value {
 	return native.ParseJSON(f.vm, data)
 }
 
-// viewTLS leaves out a client's certificate that nobody has verified: anybody can make one.
+// viewTLS omits unverified client certificates, which anyone can forge.
 func viewTLS(state *tls.ConnectionState) *tlsView {
 	v := &tlsView{
 		// As in Caddy's configuration and placeholders.

@@ -12,31 +12,31 @@ import (
 	"github.com/dop251/goja"
 )
 
-// upstream is the answer that a responseModifier works on. Its body is read only
-// if the script asks for it, and what was read is still sent on.
+// upstream is the response that a responseModifier works on. Its body is read only on demand, and is still forwarded
+// afterwards.
 type upstream struct {
 	resp *http.Response
-	// src is the body as it came; nil while it has not been delivered.
+	// src is the original body, or nil if the caller delivers the body separately.
 	src io.ReadCloser
-	// status and encoding are those of the answer as it came.
+	// status and encoding are those of the original response.
 	status   int
 	encoding []string // Content-Encoding
 	facts    bodyFacts
-	keep     func(http.Header) // adds what a Response in its place keeps; or nil
+	keep     func(http.Header) // see ResponseRun.Keep; may be nil
 	limit    int64
 
-	load    *load        // the reading of src, nil until a script wants it
+	load    *load        // the read of src; nil until a script needs the body
 	waiters []func()     // run on the VM's loop when load is done
-	deliver func(func()) // completes what waits for a body that has not been delivered
+	deliver func(func()) // resumes the hook that is waiting for Deliver
 	decoded []byte
 	plain   bool // decoded is set
 
-	written []byte        // what the script has put in place of the body
-	stream  io.ReadCloser // the same, where Go reads it from elsewhere
+	written []byte        // the script's replacement body
+	stream  io.ReadCloser // the replacement body, if Go streams it
 	wrote   bool
 }
 
-// load is one reading of a body. Its fields are set before done is closed.
+// load is one read of a whole body. Its fields are set before done is closed.
 type load struct {
 	done chan struct{}
 	raw  []byte
@@ -50,23 +50,23 @@ func newUpstream(resp *http.Response, limit int64) *upstream {
 	}
 }
 
-// ErrUpstreamBody is the cause when a script has read the body of an upstream's
-// answer and the upstream did not send all of it: that is no fault of the script.
+// ErrUpstreamBody is the cause when a script reads an upstream response body that is truncated. It is not the
+// script's fault.
 var ErrUpstreamBody = errors.New("the upstream's body was truncated")
 
-// brokenBodyError is an ErrUpstreamBody with what went wrong.
+// brokenBodyError wraps both ErrUpstreamBody and the underlying error.
 type brokenBodyError struct{ err error }
 
 func (b *brokenBodyError) Error() string   { return "read the upstream's body: " + b.err.Error() }
 func (b *brokenBodyError) Unwrap() []error { return []error{ErrUpstreamBody, b.err} }
 
-// chosen tells whether status is not what the upstream has sent.
+// chosen reports whether status differs from the upstream's.
 func (up *upstream) chosen(status int) bool { return status != up.status }
 
-// arrived is a body that knows whether all of it can be read without waiting.
+// arrived is implemented by bodies that can report whether they are fully readable without blocking.
 type arrived interface{ Arrived() bool }
 
-// loaded tells whether the content can be had without waiting.
+// loaded reports whether the content is available without blocking.
 func (up *upstream) loaded() bool {
 	if up.wrote || !bodyAllowed(up.status) {
 		return true
@@ -105,7 +105,7 @@ func (l *load) read(src io.Reader, size, limit int64) {
 	close(l.done)
 }
 
-// read returns a promise of what convert makes of the decoded content.
+// read returns a promise of the decoded content, converted by convert.
 func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
 	promise, resolve, reject := f.vm.NewPromise()
 	complete := func() {
@@ -125,7 +125,7 @@ func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goj
 	}
 	up.waiters = append(up.waiters, complete)
 	if up.load != nil && len(up.waiters) > 1 {
-		return promise // whoever waits already wakes all
+		return promise // the first waiter wakes all of them
 	}
 	settle := f.vm.Pending()
 	switch {
@@ -182,7 +182,7 @@ func (up *upstream) content(f *frame) ([]byte, error) {
 	switch {
 	case up.wrote:
 		return up.written, nil
-	case !bodyAllowed(up.status): // what follows a 101 is no body
+	case !bodyAllowed(up.status): // the data after a 101 is not a body
 		return nil, nil
 	case errors.Is(up.load.err, errLimit):
 		return nil, tooLarge("upstream", up.limit)
@@ -202,7 +202,7 @@ func (up *upstream) content(f *frame) ([]byte, error) {
 	return data, nil
 }
 
-// replace makes data the body of the answer, if its status lets it have one.
+// replace makes data the response body, if the status allows one.
 func (up *upstream) replace(data []byte) {
 	resp := up.resp
 	up.written, up.wrote = data, true
@@ -218,21 +218,21 @@ func (up *upstream) replace(data []byte) {
 	resp.Header["Content-Length"] = []string{strconv.Itoa(len(data))}
 }
 
-// finish leaves resp.Body as whoever sends the answer on needs it.
+// finish sets resp.Body, and the headers that describe it, for forwarding.
 func (up *upstream) finish() {
 	resp := up.resp
 	head := resp.Request != nil && resp.Request.Method == http.MethodHead
 	if !bodyAllowed(up.status) && !bodyAllowed(resp.StatusCode) {
-		up.wrote = false // there is nothing that it could take the place of
+		up.wrote = false // there is no body to replace
 	}
 	if up.wrote {
-		if head && up.load != nil { // there was nothing to read that what is written could have come from
+		if head && up.load != nil { // the replacement was derived from an empty HEAD body
 			resp.ContentLength = -1
 		}
 		up.facts.dropStale(resp.Header)
 		setLength(resp.Header, resp.ContentLength)
 		if partial := http.StatusPartialContent; up.status == partial && resp.StatusCode == partial && resp.Header["Content-Range"] == nil {
-			up.setStatus(http.StatusOK) // what was written is no part of something
+			up.setStatus(http.StatusOK) // the replacement is not a range
 		}
 	} else {
 		up.facts.keepLength(resp.Header)
@@ -248,7 +248,7 @@ func (up *upstream) finish() {
 		up.drop()
 		switch {
 		case up.stream != nil && (bodyless || head):
-			_ = up.stream.Close() // nobody reads it
+			_ = up.stream.Close() // the body is discarded
 			resp.Body = http.NoBody
 		case up.stream != nil:
 			resp.Body = up.stream
@@ -264,15 +264,15 @@ func (up *upstream) finish() {
 	}
 }
 
-// drop gives up the body as it came.
+// drop closes the original body.
 func (up *upstream) drop() {
 	if up.src != nil {
-		_ = up.src.Close() // nobody wants to know how it ended
+		_ = up.src.Close() // the body is discarded
 	}
 }
 
-// loadedBody is a body that was read, or is still being read, for a script: the
-// same bytes, and behind them what the limit has left unread.
+// loadedBody replays a body that was read, or is still being read, for a script, followed by any remainder beyond the
+// limit.
 type loadedBody struct {
 	load *load
 	src  io.ReadCloser
@@ -295,5 +295,5 @@ func (b *loadedBody) Read(p []byte) (int, error) {
 	return b.r.Read(p)
 }
 
-// Close implements io.Closer. It also ends a reading that is still going on.
+// Close implements io.Closer. It also aborts a read in progress.
 func (b *loadedBody) Close() error { return b.src.Close() }

@@ -12,13 +12,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// upstreamView is what ctx.upstream() returns in responseModifier: the answer of
-// the upstream, which scripts change in place.
+// upstreamView backs ctx.upstream() in responseModifier: the upstream response, which scripts modify in place.
 type upstreamView frame
 
 var _ goja.DynamicObject = (*upstreamView)(nil)
 
-// upstream returns the object over the answer that the running hook works on.
+// upstream returns the view of the upstream response.
 func (f *frame) upstream() *goja.Object {
 	if f.upstreamObj == nil {
 		f.upstreamObj = f.object((*upstreamView)(f))
@@ -26,7 +25,7 @@ func (f *frame) upstream() *goja.Object {
 	return f.upstreamObj
 }
 
-// answer is the answer of the upstream; it throws when the hook is not about one.
+// answer returns the upstream response, and throws outside responseModifier.
 func (f *frame) answer() *upstream {
 	if f.up == nil {
 		f.vm.ThrowType("ctx.upstream() is only available in responseModifier")
@@ -63,7 +62,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 		return c.rt.ToValue(resp.ContentLength)
 	case "transferEncoding":
 		return native.Strings(c.vm, resp.TransferEncoding)
-	case "body": // the successor's spelling, as text
+	case "body": // the successor gateway's form of readBody, as a string
 		return c.rt.ToValue(string(up.readNow(f)))
 	}
 	return c.upstream.Get(f.vm, c, key)
@@ -108,7 +107,7 @@ func (up *upstream) setStatus(status int) {
 	up.resp.Status = strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
 }
 
-// redirect turns the answer into a redirect without a body.
+// redirect turns the response into a redirect without a body.
 func (up *upstream) redirect(f *frame, target string, status int) {
 	up.resp.Header["Location"] = []string{headers.Location(target)}
 	up.setStatus(status)
@@ -123,7 +122,7 @@ var upstreamMethods = map[string]method{
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
 		return f.answer().read(f, func(data []byte) (goja.Value, error) {
-			if len(data) == 0 { // 204, 304 and others: a hook that is made for objects passes over them
+			if len(data) == 0 { // as for 204 and 304: lets hooks that expect an object run unchanged
 				return c.rt.NewObject(), nil
 			}
 			return c.parseJSON(data)

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// kept is a value of ctx.set as Go data: objects cannot move between VMs.
+// kept holds a ctx.set value as Go data, because objects cannot move between VMs.
 type kept struct {
 	kind keptKind
 	data []byte // JSON, or the bytes of a buffer
@@ -27,7 +27,7 @@ const (
 	keptDate                   // v is a time.Time
 )
 
-// keep copies a value out of its VM. It throws for what would not survive.
+// keep copies a value out of its VM. It throws for values that cannot be copied.
 func (c *vmCache) keep(key string, v goja.Value) kept {
 	if v == nil || goja.IsUndefined(v) {
 		return kept{v: goja.Undefined()}
@@ -43,7 +43,7 @@ func (c *vmCache) keep(key string, v goja.Value) kept {
 		if _, symbol := v.(*goja.Symbol); symbol {
 			c.vm.ThrowType("ctx.set(%q): a symbol cannot be kept; use a string, number, boolean, plain object, array, Date or ArrayBuffer", key)
 		}
-		// Strings of goja cannot be shared between VMs because they find out lazily whether they are ASCII.
+		// goja strings cannot be shared between VMs, because they determine lazily whether they are ASCII.
 		return kept{v: v.Export()}
 	}
 	if data, ok := c.vm.Bytes(v); ok {
@@ -77,7 +77,7 @@ func (c *vmCache) keepJSON(v goja.Value) kept {
 	return kept{kind: keptJSON, data: data}
 }
 
-// value makes the kept value on c's VM.
+// value recreates the kept value on c's VM.
 func (k kept) value(c *vmCache) goja.Value {
 	switch k.kind {
 	case keptJSON:

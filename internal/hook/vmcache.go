@@ -13,8 +13,8 @@ type (
 	members = native.Members[*vmCache]
 )
 
-// vmCache is what the views of all requests on one VM share: the native functions
-// behind their methods, each made when a script first uses it.
+// vmCache holds what the views of all requests on one VM share: the native functions behind their methods, each
+// created on first use.
 type vmCache struct {
 	vm *js.VM
 	rt *goja.Runtime
@@ -22,8 +22,8 @@ type vmCache struct {
 	ctx, request, response, upstream, query, record members
 
 	fetches *fetch.Waiting
-	warned  bool // of a fetch that was cut off
-	unused  bool // whether the log has it that what requestHandler returns is no answer
+	warned  bool // warnCut has logged its warning
+	unused  bool // warnUnused has logged its warning
 
 	empty           goja.Value
 	queryProto      *goja.Object // adds Symbol.iterator, which dynamic objects cannot have themselves
@@ -51,7 +51,7 @@ func newVMCache(vm *js.VM) any {
 	}
 }
 
-// current is the frame of the hook that runs now; it throws when none does.
+// current returns the frame of the running hook, and throws if there is none.
 func (c *vmCache) current() *frame {
 	f, ok := c.vm.Scope().(*frame)
 	if !ok || f.late.begun() {
@@ -60,7 +60,7 @@ func (c *vmCache) current() *frame {
 	return f
 }
 
-// warnCut tells the log, once for each VM, that a hook has ended before a fetch that it did not wait for.
+// warnCut logs a warning, once per VM, that a hook ended before a fetch that it did not await.
 func (c *vmCache) warnCut() {
 	if !c.warned {
 		c.warned = true
@@ -68,7 +68,7 @@ func (c *vmCache) warnCut() {
 	}
 }
 
-// str is a JavaScript string; the empty one is shared.
+// str returns a JavaScript string. The empty string is cached.
 func (c *vmCache) str(s string) goja.Value {
 	if s == "" {
 		return c.empty

@@ -13,8 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/secret"
 )
 
-// worker runs the method fetch(request, env, ctx) of a default export, the form
-// that Workers have, in place of requestHandler.
+// worker runs a Workers-style fetch(request, env, ctx) method of the default export, in place of requestHandler.
 func (s *Scope) worker(vm *js.VM) error {
 	f := s.bind(vm)
 	f.hook, s.unsent = RequestHandler, false
@@ -26,7 +25,7 @@ func (s *Scope) worker(vm *js.VM) error {
 	return err
 }
 
-// webRequest is the argument request: the request in its present state.
+// webRequest returns the request argument, a Request with the current state of the request.
 func (f *frame) webRequest() *goja.Object {
 	r := f.s.r
 	u := *r.URL
@@ -53,8 +52,8 @@ func (f *frame) webRequest() *goja.Object {
 	return fetch.NewRequest(f.vm, init)
 }
 
-// workerAnswer answers with what fetch has returned. Nothing is no answer, unless
-// the script has answered through ctx.
+// workerAnswer sends the Response that fetch returned. Returning nothing is an error, unless the script has responded
+// through ctx.
 func (f *frame) workerAnswer(v goja.Value) error {
 	if native.Missing(v) && (f.s.wrote || f.s.status != 0) {
 		return nil
@@ -69,7 +68,7 @@ func (f *frame) workerAnswer(v goja.Value) error {
 	return nil
 }
 
-// environment is the argument env. It is process.env, which from then on inherits the namespace's secrets.
+// environment returns the env argument. It is process.env, which from then on inherits the namespace's secrets.
 func (c *vmCache) environment() goja.Value {
 	var env *goja.Object
 	if process, ok := c.rt.GlobalObject().Get("process").(*goja.Object); ok {
@@ -83,7 +82,7 @@ func (c *vmCache) environment() goja.Value {
 		frozen := env
 		env = c.rt.CreateObject(secrets)
 		for _, name := range frozen.Keys() {
-			_ = env.DefineDataProperty(name, frozen.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_TRUE) // a new object takes everything
+			_ = env.DefineDataProperty(name, frozen.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_TRUE) // cannot fail on a new object
 		}
 	}
 	return env

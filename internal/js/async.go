@@ -11,17 +11,15 @@ import (
 
 var errTimers = errors.New("too many timers")
 
-// maxAsync is how many operations a call may wait for at a time. Each has a goroutine.
+// maxAsync is the most operations that a call may have pending. Each has a goroutine.
 const maxAsync = 1000
 
 var errAsync = &RangeError{fmt.Sprintf("more than %d concurrent operations: await some of them first", maxAsync)}
 
-// Async runs work on a goroutine of its own, under the context of the call,
-// and returns a promise. When work returns, the promise is fulfilled on the
-// loop with convert(v), or rejected with the error; a panic in work rejects
-// it too. If the call ends before, the context is cancelled and the result
-// dropped. The position of what it was rejected with is that of the call of Async.
-// A call that waits for too many operations already gets a rejected promise.
+// Async runs work on a new goroutine with the call's context and returns a promise. When work returns, the promise is
+// fulfilled on the event loop with convert(v), or rejected with the error; a panic in work also rejects it. If the call
+// ends first, the context is canceled and the result dropped. A rejection has the source position of the call to Async.
+// If the call already has too many pending operations, the promise is rejected at once.
 func Async[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) goja.Value {
 	p, resolve, reject := vm.NewPromise()
 	if vm.loop.pending >= maxAsync {
@@ -51,7 +49,7 @@ func Async[T any](vm *VM, work func(context.Context) (T, error), convert func(*V
 	return p
 }
 
-// recovered calls work; a panic becomes an error.
+// recovered calls work and converts a panic to an error.
 func recovered[T any](ctx context.Context, work func(context.Context) (T, error)) (v T, err error) {
 	defer func() {
 		if x := recover(); x != nil {
@@ -61,10 +59,8 @@ func recovered[T any](ctx context.Context, work func(context.Context) (T, error)
 	return work(ctx)
 }
 
-// NewPromise returns a promise and the functions that settle it, which must be
-// called on the loop and with a value, not nil. Unlike those of
-// goja.Runtime.NewPromise they return no error to check: a script that is
-// interrupted in a reaction fails the call.
+// NewPromise returns a promise and its resolving functions, which must be called on the event loop with a non-nil
+// value. Unlike those of goja.Runtime.NewPromise, they return no error: an interrupt during a reaction fails the call.
 func (vm *VM) NewPromise() (promise goja.Value, resolve, reject func(goja.Value)) {
 	p, res, rej := vm.rt.NewPromise()
 	return vm.rt.ToValue(p), vm.settler(res), vm.settler(rej)
@@ -81,9 +77,8 @@ func (vm *VM) settler(settle func(any) error) func(goja.Value) {
 	}
 }
 
-// Blocking calls fn, a Go function that takes time, on this goroutine, without
-// counting that time as computing. fn must not use the VM. It should return
-// when VM.Context ends.
+// Blocking calls fn, a slow Go function, on this goroutine without charging its time to the CPU limit. fn must not use
+// the VM. It should return when VM.Context is done.
 func (vm *VM) Blocking(fn func()) {
 	if !vm.slot.entered() { // not called by a script
 		fn()
@@ -105,14 +100,13 @@ func (vm *VM) Blocking(fn func()) {
 	fn()
 }
 
-// minWork is from how many bytes on Go work is told from computing.
+// minWork is the smallest size, in bytes, at which Go work is exempt from the CPU limit.
 const minWork = 32 << 10
 
-// Work calls fn, which goes through size bytes for the script and does not run
-// any script, on this goroutine. If that is 32 KiB or more, the time does not count as
-// computing; the time limit, the heap and the caller's context are watched as
-// always. Unlike that of Blocking, fn may use the VM, and may throw. What takes more than
-// a few microseconds per KiB does not belong here, but in Async.
+// Work calls fn on this goroutine. fn processes size bytes for the script and must not run JavaScript. If size is 32
+// KiB or more, the time is not charged to the CPU limit; the timeout, the heap limit and the caller's context still
+// apply. Unlike with Blocking, fn may use the VM and may throw. Use Async for work that takes more than a few
+// microseconds per KiB.
 func (vm *VM) Work(size int, fn func()) {
 	if size < minWork || vm.slot.working || !vm.slot.entered() {
 		fn()
@@ -121,7 +115,7 @@ func (vm *VM) Work(size int, fn func()) {
 	vm.slot.work(fn)
 }
 
-// protect calls fn; what it panics with becomes an error.
+// protect calls fn and converts an exception or panic to an error.
 func (vm *VM) protect(fn func()) (err error) {
 	defer func() {
 		if x := recover(); x != nil { // interrupts and overflows pass through Try
@@ -134,11 +128,10 @@ func (vm *VM) protect(fn func()) (err error) {
 	return nil
 }
 
-// Error returns err as a JavaScript error object: a TypeError, SyntaxError
-// or RangeError for errors of those types, what was thrown for an exception of this VM, what
-// its method Object(*VM) *goja.Object returns for an error that has one, else
-// an Error. If err has a method Name() string, that is the object's name.
-// Where such an object comes out of the call again, its cause is err.
+// Error converts err to a JavaScript error object. A TypeError, SyntaxError or RangeError becomes an instance of that
+// class, an exception of this VM becomes the thrown object, and an error with a method Object(*VM) *goja.Object becomes
+// that method's result. Anything else becomes an Error. If err has a method Name() string, it supplies the object's
+// name. If the call later fails with the object, the cause of that failure is err.
 func (vm *VM) Error(err error) *goja.Object {
 	var (
 		te    *TypeError
@@ -175,8 +168,7 @@ func (vm *VM) Error(err error) *goja.Object {
 	return obj
 }
 
-// newError constructs one of the built-in errors, even if the script has put
-// something else in its place.
+// newError constructs a built-in error, even if the script has replaced the global constructor.
 func (vm *VM) newError(class, message string) *goja.Object {
 	if class == "TypeError" {
 		return vm.rt.NewTypeError("%s", message)

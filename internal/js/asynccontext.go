@@ -21,7 +21,7 @@ func newAsyncContext(vm *VM) *asyncContext {
 	settled, resolve, _ := vm.NewPromise()
 	resolve(goja.Undefined())
 	promise := settled.ToObject(vm.rt)
-	// Without a constructor, then runs no script.
+	// With constructor undefined, the then method runs no user code.
 	vm.Must(promise.DefineDataProperty("constructor", goja.Undefined(), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
 	// A goja.Callable would run the queue on return, which must not happen between two jobs.
 	then, ok := promise.Get("then").Export().(func(goja.FunctionCall) goja.Value)
@@ -68,14 +68,13 @@ func (vm *VM) SetAsyncContext(v goja.Value) {
 	vm.context.enter(v)
 }
 
-// asyncTracker tells continuations of the running call from those of an
-// earlier one, which run when a script has kept a resolve function in a
-// variable and calls it in a later request. goja asks it for a token whenever a
-// reaction is registered and hands it back around the reaction.
+// asyncTracker distinguishes continuations of the running call from those of an earlier one, which run when a script
+// saves a resolve function and calls it in a later request. goja requests a token whenever a reaction is registered and
+// passes it back when the reaction runs.
 type asyncTracker VM
 
-// callToken stands for one call and one value of its [asyncContext]. It is made
-// when the first such reaction is registered.
+// callToken identifies a call and a value of its [asyncContext]. It is created when the first such reaction is
+// registered.
 type callToken struct {
 	call    uint64
 	context goja.Value

@@ -8,17 +8,17 @@ import (
 	"github.com/dop251/goja"
 )
 
-// goja computes whatever is asked of a BigInt in one step, which nothing interrupts:
-// 1n << 10000000000n takes all the memory there is. So what can make a huge one of small
-// ones asks here first: shifts and powers (see guardBigInts), BigInt and its functions. Sums
-// and products grow no faster than the watchdog looks.
+// goja performs each BigInt operation in one uninterruptible step: 1n << 10000000000n exhausts memory. Operations that
+// can produce a huge BigInt from small operands are therefore checked here first: shifts and exponentiation (which the
+// compiler rewrites), and BigInt and its static methods. Sums and products grow slowly enough for the watchdog to
+// catch.
 
-// maxBigInt is how many bits a BigInt may have that one of these makes.
+// maxBigInt is the maximum size, in bits, of the result of a checked operation.
 const maxBigInt = 1 << 20
 
 func (vm *VM) tooBig() { vm.Throw(&RangeError{"Maximum BigInt size exceeded"}) }
 
-// bigOf returns the BigInt that v is, or nil.
+// bigOf returns the value of v if it is a BigInt, or nil.
 func bigOf(v goja.Value) *big.Int {
 	if v == nil || isObject(v) || v.ExportType() != bigIntType {
 		return nil
@@ -27,7 +27,7 @@ func bigOf(v goja.Value) *big.Int {
 	return n
 }
 
-// primitive is what v is to arithmetic.
+// primitive implements ToPrimitive with the hint "number".
 func (vm *VM) primitive(v goja.Value) goja.Value {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -56,7 +56,7 @@ func (vm *VM) numeric(v goja.Value) goja.Value {
 	return v.ToNumber()
 }
 
-// shift returns the second operand of a shift.
+// shift checks and returns the right operand of a shift.
 func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if isObject(v) { // it is converted after the first operand
@@ -72,7 +72,7 @@ func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 	return v
 }
 
-// newPow makes what the operator ** does.
+// newPow returns the implementation of the ** operator.
 func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 	ofNumbers := native(vm.builtin("Math").Get("pow"))
 	return func(call goja.FunctionCall) goja.Value {
@@ -115,7 +115,7 @@ func newBigInt(vm *VM) goja.Value {
 	return fn
 }
 
-// parseBigInt is BigInt of a string. Its time grows with the square of the length.
+// parseBigInt implements BigInt(string). It takes quadratic time.
 func (vm *VM) parseBigInt(s goja.String) goja.Value {
 	if s.Length() > maxBigInt/3 {
 		vm.tooBig()
@@ -149,13 +149,13 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 }
 
 const (
-	// whiteSpace is what conversions to numbers skip.
+	// whiteSpace holds the characters that string-to-number conversions trim.
 	whiteSpace = "\t\n\v\f\r \u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a\u2028\u2029\u202f\u205f\u3000\ufeff"
-	// maxName is how much of a text is in a message.
+	// maxName is the maximum length of a string quoted in a message.
 	maxName = 100
 )
 
-// wrap is BigInt.asUintN and asIntN.
+// wrap implements BigInt.asUintN and BigInt.asIntN.
 func (vm *VM) wrap(call goja.FunctionCall, signed bool) goja.Value {
 	bits := call.Argument(0).ToNumber().ToFloat()
 	if bits != bits {
@@ -173,7 +173,7 @@ func (vm *VM) wrap(call goja.FunctionCall, signed bool) goja.Value {
 		fn, _ := goja.AssertFunction(vm.rt.GlobalObject().Get("BigInt"))
 		x = bigOf(must(fn(goja.Undefined(), v)))
 	}
-	size := x.BitLen() // of the number without its sign
+	size := x.BitLen() // excluding the sign
 	if x.Sign() < 0 {
 		size = new(big.Int).Not(x).BitLen()
 	}

@@ -14,13 +14,13 @@ const (
 	smallBody = 64 << 10
 	// maxQueueWait is how long a call waits for a resource that others are about to release.
 	maxQueueWait = 10 * time.Second
-	// maxTurn is when a turn lapses, so that runaway scripts cannot block all large bodies.
+	// maxTurn is the time after which a turn expires, so that runaway scripts cannot block all large bodies.
 	maxTurn = 5 * time.Second
-	// heapPerByte is by how much the heap limit of a call rises for each byte of a large body.
+	// heapPerByte is the increase in a call's heap limit for each byte of a large body.
 	heapPerByte = 64
 )
 
-// The causes of a call that has waited too long.
+// Cancellation causes for a call that has waited too long.
 var (
 	errNoMemory = &LimitError{Kind: Busy, Message: "timed out waiting for memory: other requests hold too many large bodies (limit heap)"}
 	errNoTurn   = &LimitError{Kind: Busy, Message: "timed out waiting for a processor: all are busy with the large bodies of other requests"}
@@ -90,7 +90,8 @@ func (vm *VM) Bodies() *Bodies {
 	return vm.bodies
 }
 
-// BodiesFor is [VM.Bodies] for a body of that size, or -1. It returns nil, which counts nothing, for a small one.
+// BodiesFor is like [VM.Bodies] for a body of the given size, or -1 if unknown. For a small body it returns nil, which
+// counts nothing.
 func (vm *VM) BodiesFor(size int64) *Bodies {
 	if size >= 0 && size <= smallBody {
 		return nil
@@ -98,8 +99,8 @@ func (vm *VM) BodiesFor(size int64) *Bodies {
 	return vm.Bodies()
 }
 
-// Buffered counts n bytes that are already in memory as a body of the running call. It is for a script's own
-// goroutine, and may wait.
+// Buffered counts n bytes that are already in memory as a body of the running call. It must be called on the VM's
+// goroutine, and may block.
 func (vm *VM) Buffered(n int) {
 	b := vm.Bodies()
 	vm.Blocking(func() { b.Add(n) })

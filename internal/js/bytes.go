@@ -6,9 +6,8 @@ import (
 	"github.com/dop251/goja"
 )
 
-// Bytes returns the bytes of a string (as UTF-8), an ArrayBuffer, a typed array
-// or a DataView; false for anything else. Those of buffers are not copied: they
-// must not be changed, nor kept beyond the call unless copied.
+// Bytes returns the bytes of a string (as UTF-8), an ArrayBuffer, a typed array or a DataView, and false for any other
+// value. Buffer contents are not copied: the caller must not modify them or retain them beyond the call.
 func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 	if s, ok := v.(goja.String); ok {
 		return []byte(s.String()), true
@@ -40,7 +39,7 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 
 var arrayBufferType = reflect.TypeFor[goja.ArrayBuffer]()
 
-// isBuffer tells whether obj is an ArrayBuffer; its class, in goja, is just Object.
+// isBuffer reports whether obj is an ArrayBuffer. goja's class name for one is just Object.
 func isBuffer(obj *goja.Object) bool { return obj.ExportType() == arrayBufferType }
 
 func bufferBytes(obj *goja.Object) ([]byte, bool) {
@@ -58,10 +57,9 @@ func integer(v goja.Value) int64 {
 	return v.ToInteger()
 }
 
-// ArrayBuffer returns an ArrayBuffer over b, which is not copied and belongs to
-// the script from now on.
+// ArrayBuffer returns an ArrayBuffer backed by b. The script takes ownership of b, which is not copied.
 func (vm *VM) ArrayBuffer(b []byte) goja.Value {
-	vm.rt.Get("ArrayBuffer") // sees to it that its constructor is the capped one
+	vm.rt.Get("ArrayBuffer") // installs the capped constructor
 	vm.capTransfer()
 	return vm.rt.ToValue(vm.rt.NewArrayBuffer(b))
 }

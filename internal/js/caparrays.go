@@ -8,7 +8,7 @@ import (
 	"github.com/dop251/goja"
 )
 
-// capJoin puts a bound on the results of a join. length returns that of the receiver.
+// capJoin installs a join with a bounded result. length returns the receiver's length.
 func (vm *VM) capJoin(o *goja.Object, length func(*goja.Object) goja.Value) error {
 	return vm.method(o, "join", 1, func(call goja.FunctionCall) goja.Value {
 		this := call.This.ToObject(vm.rt)
@@ -27,8 +27,7 @@ func (vm *VM) elements(what string, length goja.Value) int64 {
 	return max(n, 0)
 }
 
-// join is Array.prototype.join with a bound on the result. Arrays inside of
-// themselves read as "".
+// join implements Array.prototype.join with a bounded result. A cyclic reference yields "".
 func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 	if slices.Contains(vm.joining, o) {
 		return vm.rt.ToValue("")
@@ -62,17 +61,17 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 	return b.String()
 }
 
-// checkElements refuses to go through too many elements.
+// checkElements throws if the receiver has too many elements.
 func (vm *VM) checkElements(name string, call *goja.FunctionCall) { vm.capLength(name, call.This) }
 
-// checkRaw refuses to go through too many parts of a template.
+// checkRaw throws if a template has too many parts.
 func (vm *VM) checkRaw(name string, call *goja.FunctionCall) {
 	if template, ok := call.Argument(0).(*goja.Object); ok {
 		vm.capLength(name, template.Get("raw"))
 	}
 }
 
-// checkConcat bounds the result of the concat of arrays and of strings.
+// checkConcat bounds the result of Array.prototype.concat and String.prototype.concat.
 func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 	elements, units := 0.0, 0
 	for _, v := range append([]goja.Value{call.This}, call.Arguments...) {
@@ -93,8 +92,8 @@ func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 	}
 }
 
-// flat is Array.prototype.flat. goja's does not end where an array is inside of
-// itself, and then ends the process. The result is always a plain array.
+// flat implements Array.prototype.flat. goja's version recurses forever on a cyclic array and crashes the process. The
+// result is always a plain array.
 func (vm *VM) flat(call goja.FunctionCall) goja.Value {
 	o := call.This.ToObject(vm.rt)
 	n := vm.elements("flat", o.Get("length"))

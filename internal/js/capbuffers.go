@@ -7,13 +7,13 @@ import (
 	"github.com/dop251/goja"
 )
 
-// bufferNames are the constructors that allocate what they are told to.
+// bufferNames lists the constructors that allocate a caller-specified size.
 var bufferNames = []string{
 	"ArrayBuffer", "Int8Array", "Uint8Array", "Uint8ClampedArray", "Int16Array", "Uint16Array",
 	"Int32Array", "Uint32Array", "Float16Array", "Float32Array", "Float64Array", "BigInt64Array", "BigUint64Array",
 }
 
-// newBuffer returns a function that makes one of them, with a bound on the size.
+// newBuffer returns a factory for the named constructor, with a size limit.
 func newBuffer(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value { return vm.capBuffer(name) }
 }
@@ -45,7 +45,7 @@ func (vm *VM) capBuffer(name string) goja.Value {
 // cappedTransfer is the key in VM.Value that marks capTransfer as done.
 type cappedTransfer struct{}
 
-// capTransfer bounds the methods that move an ArrayBuffer into one of any size.
+// capTransfer bounds the size of the ArrayBuffer that transfer and transferToFixedLength create.
 func (vm *VM) capTransfer() {
 	vm.Value(cappedTransfer{}, func(*VM) any {
 		proto := vm.builtin("ArrayBuffer").Get("prototype").(*goja.Object)
@@ -65,12 +65,10 @@ func (vm *VM) capTransfer() {
 	})
 }
 
-// maxElements is how many elements a typed array may be made with. Several
-// built-ins make a key or a value of each.
+// maxElements is the maximum length of a new typed array. Several built-ins allocate a key or a value per element.
 const maxElements = 32 << 20
 
-// capTypedArrays limits what all typed arrays have in common, which they inherit
-// from an object that has no name.
+// capTypedArrays limits the methods that all typed arrays inherit from %TypedArray%, which has no global name.
 func (vm *VM) capTypedArrays(one *goja.Object) {
 	common := one.Get("prototype").(*goja.Object).Prototype()
 	if vm.typed {
@@ -81,14 +79,13 @@ func (vm *VM) capTypedArrays(one *goja.Object) {
 	length := native(describe(goja.FunctionCall{Arguments: []goja.Value{common, vm.rt.ToValue("length")}}).(*goja.Object).Get("get"))
 	_ = vm.capJoin(common, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
 	_ = vm.limit(one.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
-		if s, ok := call.Argument(0).(goja.String); ok { // of which goja makes none
+		if s, ok := call.Argument(0).(goja.String); ok { // goja cannot create one from a primitive string
 			call.Arguments = append([]goja.Value{s.ToObject(vm.rt)}, call.Arguments[1:]...)
 		}
 	})
 }
 
-// capConstructor replaces a class by one that lets check look at the arguments first,
-// which it may change.
+// capConstructor wraps a constructor so that check runs first. check may modify the arguments.
 func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *goja.Object {
 	original := vm.builtin(name)
 	construct, _ := goja.AssertConstructor(original)
@@ -100,8 +97,8 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 		}
 		return obj
 	}).(*goja.Object)
-	// Errors cannot happen: the objects are ordinary ones.
-	_ = capped.SetPrototype(original.Prototype()) // not original, which would be within reach
+	// These are ordinary objects, so the calls cannot fail.
+	_ = capped.SetPrototype(original.Prototype()) // not original, which scripts could then reach
 	for _, static := range original.GetOwnPropertyNames() {
 		writable, configurable := goja.FLAG_TRUE, goja.FLAG_TRUE
 		switch static {
@@ -121,7 +118,7 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 	return capped
 }
 
-// requested returns how many elements a buffer is asked to have.
+// requested returns the number of elements that a buffer constructor's argument specifies.
 func (vm *VM) requested(v goja.Value) float64 {
 	obj, ok := v.(*goja.Object)
 	if !ok {

@@ -6,11 +6,11 @@ import (
 	"github.com/dop251/goja"
 )
 
-// maxArguments is how many arguments a function can be given as an array.
+// maxArguments is the maximum length of an argument list that is passed as an array.
 const maxArguments = 1_000_000
 
-// arrayMethods are those that look at every index below the length of what they
-// are called on, be it an array or not. On arrays, holes stop them.
+// arrayMethods lists the methods that visit every index below the receiver's length, even if it is not an array. On
+// arrays, holes trigger a checkpoint.
 var arrayMethods = map[string]bool{
 	"concat": true, "copyWithin": true, "every": true, "fill": true, "filter": true, "find": true, "findIndex": true,
 	"findLast": true, "findLastIndex": true, "flatMap": true, "forEach": true, "includes": true, "indexOf": true,
@@ -19,18 +19,18 @@ var arrayMethods = map[string]bool{
 	"entries": true, "keys": true, "values": true,
 }
 
-// checkCall limits what functions can be called on by way of Function.prototype.
+// checkCall checks the receiver that Function.prototype.call, apply or bind passes to a function.
 func (vm *VM) checkCall(_ string, call *goja.FunctionCall) {
 	vm.checkReceiver(call.This, call.Argument(0))
 }
 
-// checkApply also limits what they can be called with.
+// checkApply is like checkCall, but also checks the argument list.
 func (vm *VM) checkApply(name string, call *goja.FunctionCall) {
 	vm.checkCall(name, call)
 	vm.checkArguments(call.Argument(1))
 }
 
-// newReflect makes Reflect, which can do the same.
+// newReflect creates Reflect, with the same checks as its counterparts on Function.prototype and Object.
 func newReflect(vm *VM) goja.Value {
 	obj := vm.builtin("Reflect")
 	_ = vm.limitDepth(obj, "apply", func(_ string, call *goja.FunctionCall) {
@@ -40,12 +40,12 @@ func newReflect(vm *VM) goja.Value {
 	_ = vm.limit(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(1)) })
 	_ = vm.limit(obj, "ownKeys", vm.revealAll)
 	_ = vm.limit(obj, "getOwnPropertyDescriptor", vm.revealOne)
-	_ = vm.skipCurtain(obj, "getPrototypeOf")
+	_ = vm.skipLazyBuiltins(obj, "getPrototypeOf")
 	_ = vm.limit(obj, "construct", func(_ string, call *goja.FunctionCall) { vm.checkArguments(call.Argument(1)) })
 	return obj
 }
 
-// checkArguments refuses lists of arguments that are too long.
+// checkArguments throws if an argument list is too long.
 func (vm *VM) checkArguments(list goja.Value) {
 	if obj, ok := list.(*goja.Object); ok {
 		if n := obj.Get("length"); n != nil && n.ToFloat() > maxArguments {
@@ -54,8 +54,7 @@ func (vm *VM) checkArguments(list goja.Value) {
 	}
 }
 
-// checkReceiver refuses to call a method of arrays on something that is no array
-// and says that it has too many elements.
+// checkReceiver throws if fn is an array method and this is a non-array whose length is too large.
 func (vm *VM) checkReceiver(fn, this goja.Value) {
 	obj, ok := this.(*goja.Object)
 	if !ok || obj.ClassName() == "Array" {
@@ -75,9 +74,8 @@ func newProxy(vm *VM) goja.Value {
 	return vm.builtin("Proxy")
 }
 
-// capPrototypes keeps proxies out of the prototypes of objects that exist
-// already. A proxy whose target or handler inherits from it would look up a
-// property without end, and without any script in between.
+// capPrototypes keeps proxies out of the prototype chains of existing objects. A proxy whose target or handler inherits
+// from it would recurse forever on a property lookup, without running any JavaScript.
 func (vm *VM) capPrototypes() error {
 	object := vm.builtin("Object")
 	proto := object.Get("prototype").(*goja.Object)
@@ -89,7 +87,7 @@ func (vm *VM) capPrototypes() error {
 	return proto.DefineAccessorProperty("__proto__", accessor.Get("get"), accessor.Get("set"), goja.FLAG_TRUE, goja.FLAG_FALSE)
 }
 
-// checkPrototype refuses prototypes that are proxies or inherit from one.
+// checkPrototype throws if v is a proxy or inherits from one.
 func (vm *VM) checkPrototype(v goja.Value) {
 	for obj, _ := v.(*goja.Object); obj != nil; obj = obj.Prototype() {
 		if obj.ExportType() == proxyType {

@@ -2,11 +2,11 @@ package js
 
 import "github.com/dop251/goja"
 
-// goja drains an iterator without allocating a result per element, unless its next has been replaced. A dense array
-// ends soon and the holes of a sparse one pass a checkpoint, so next gets a checkpoint of its own only once a script
-// has an iterator that is much longer than the memory it takes.
+// goja drains an iterator without allocating a result per element, unless its next method has been replaced. A dense
+// array ends quickly and the holes of a sparse one trigger a checkpoint, so next is wrapped with a checkpoint only once
+// a script has an iterator that is very long relative to its memory use.
 
-// shortIteration is how many elements a built-in may draw from an iterator without a checkpoint.
+// shortIteration is the most elements that a built-in may read from an iterator without a checkpoint.
 const shortIteration = 1 << 16
 
 // watchIterator adds a checkpoint to every step of an iterator, and of all others of its class.
@@ -42,7 +42,7 @@ func (vm *VM) checkKeys(_ string, call *goja.FunctionCall) {
 	}
 }
 
-// isPlainArray reports whether obj is an array and no proxy, so that reading its length runs no script.
+// isPlainArray reports whether obj is an array and not a proxy, so that reading its length runs no user code.
 func isPlainArray(obj *goja.Object) bool {
 	_, proxy := proxyOf(obj)
 	return !proxy && obj.ClassName() == "Array"
@@ -62,7 +62,8 @@ func (vm *VM) capStringIterator(proto *goja.Object) error {
 	return proto.DefineDataPropertySymbol(goja.SymIterator, fn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 }
 
-// newIterator makes Iterator. Its concat and zip repeat their inputs without running any script.
+// newIterator creates Iterator. Its concat and zip helpers iterate without running JavaScript, so they need
+// checkpoints.
 func newIterator(vm *VM) goja.Value {
 	class := vm.builtin("Iterator")
 	for _, name := range [...]string{"concat", "zip", "zipKeyed"} {

@@ -9,10 +9,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
 )
 
-// Every built-in that matches a regular expression calls its exec, as the standard has it: goja takes its fast
-// paths only while RegExp.prototype is unchanged.
+// Every built-in that matches a regular expression calls its exec method, as ECMA-262 specifies: goja takes its fast
+// paths only while RegExp.prototype is unmodified.
 
-// installMatching puts exec under the limits of a match.
+// installMatching applies the match limits to exec.
 func (vm *VM) installMatching() error {
 	proto := vm.regexPrototype()
 	match := vm.limitMatch(native(proto.Get("exec")))
@@ -44,8 +44,8 @@ func (vm *VM) installMatching() error {
 		proto.Delete("compile"))
 }
 
-// splitAt is RegExp.prototype[Symbol.split] of an expression that no script has customized. With an exec that is not
-// its own, goja tries every position, and decodes the whole string for each.
+// splitAt implements RegExp.prototype[Symbol.split] for an unmodified RegExp. Once exec is replaced, goja's version
+// tries every position and decodes the whole string each time.
 func (vm *VM) splitAt(exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall) goja.Value {
 	s := vm.toString(call.Argument(0))
 	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
@@ -68,7 +68,7 @@ func (vm *VM) splitAt(exec func(goja.FunctionCall) goja.Value, re *goja.Object, 
 		switch {
 		case s.Length() == 0:
 			return vm.rt.NewArray()
-		case at < s.Length() && end == from: // empty, right after the last one
+		case at < s.Length() && end == from: // empty match directly after the previous one
 			if err := splitter.Set("lastIndex", nextIndex(s, end, strings.Contains(flags, "u"))); err != nil {
 				panic(err)
 			}
@@ -99,10 +99,10 @@ func nextIndex(s goja.String, i int, unicode bool) int {
 	return i + 1
 }
 
-// maxPattern is how long a regular expression may be that a script makes of a string.
+// maxPattern is the maximum length of a pattern that is compiled from a string at run time.
 const maxPattern = 64 << 10
 
-// checkPattern refuses patterns that regular expression compilers choke on.
+// checkPattern throws if a pattern is too long or too deeply nested to compile safely.
 func (vm *VM) checkPattern(v goja.Value) {
 	s := v.String()
 	if len(s) > maxPattern {
@@ -115,8 +115,7 @@ func (vm *VM) checkPattern(v goja.Value) {
 
 func newRegExp(vm *VM) goja.Value { return vm.useRegExp() }
 
-// useRegExp makes RegExp, which checks its patterns, when regular expressions are first
-// used: all that goja makes for them takes 15 KiB.
+// useRegExp creates the pattern-checking RegExp constructor on first use. goja's RegExp objects take 15 KiB per VM.
 func (vm *VM) useRegExp() *goja.Object {
 	if vm.regex == nil {
 		vm.regex = vm.capConstructor("RegExp", vm.translatePattern)

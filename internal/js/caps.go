@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// maxString is how long a string may get in one call of a built-in, in UTF-16 units. Those
-	// that make a list of a string, or several strings, take none that is longer.
+	// maxString is the maximum length, in UTF-16 code units, of a string that one call of a built-in produces. It also
+	// limits the input of built-ins that expand a string.
 	maxString = 16 << 20
-	// maxNormalized is how long a string may be that is brought into a Unicode normal form, which
-	// takes a microsecond per character.
+	// maxNormalized is the maximum length of a string to normalize. Unicode normalization takes a microsecond per
+	// character.
 	maxNormalized = 1 << 20
 	// maxArray is how many elements one call of a built-in may touch.
 	maxArray = 5_000_000
@@ -27,14 +27,13 @@ func tooLong(what string, n int) error {
 	return &RangeError{fmt.Sprintf("%s: result is longer than %d", what, n)}
 }
 
-// limit has check look at the calls of a method first. It throws, and may change
-// the call.
+// limit wraps a method so that check runs first. check may throw or modify the call.
 func (vm *VM) limit(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	return vm.limited(o, name, int(fn.Get("length").ToInteger()), native(fn), check)
 }
 
-// limited defines a method of which check looks at the calls first.
+// limited defines a method that calls check and then original.
 func (vm *VM) limited(o *goja.Object, name string, arity int, original func(goja.FunctionCall) goja.Value, check func(name string, call *goja.FunctionCall)) error {
 	return vm.method(o, name, arity, func(call goja.FunctionCall) goja.Value {
 		check(name, &call)
@@ -42,9 +41,8 @@ func (vm *VM) limited(o *goja.Object, name string, arity int, original func(goja
 	})
 }
 
-// limitDepth bounds how deep calls of such methods may nest, whatever is in
-// between. goja only counts calls of functions of scripts. check is as for limit,
-// and may be nil.
+// limitDepth wraps a method to bound the nesting depth of all methods wrapped this way, even through indirect calls.
+// goja counts only JavaScript frames. check is as for limit, and may be nil.
 func (vm *VM) limitDepth(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	original := native(fn)
@@ -61,7 +59,7 @@ func (vm *VM) limitDepth(o *goja.Object, name string, check func(name string, ca
 	})
 }
 
-// text is v as a string. goja's ToString leaves numbers, booleans and symbols as they are.
+// text converts v to a string. goja's ToString returns numbers, booleans and symbols unchanged.
 func (vm *VM) text(v goja.Value) goja.String {
 	v = v.ToString()
 	if s, ok := v.(goja.String); ok {
@@ -70,7 +68,7 @@ func (vm *VM) text(v goja.Value) goja.String {
 	return vm.rt.ToValue(v.String()).(goja.String)
 }
 
-// toString is the standard's ToString: text, but it throws for a symbol.
+// toString implements ECMA-262 ToString. Unlike text, it throws for a symbol.
 func (vm *VM) toString(v goja.Value) goja.String {
 	v = v.ToString()
 	if _, ok := v.(*goja.Symbol); ok {
@@ -79,7 +77,7 @@ func (vm *VM) toString(v goja.Value) goja.String {
 	return vm.text(v)
 }
 
-// thisString returns the string that a method of strings is called on.
+// thisString returns the receiver of a String.prototype method as a string.
 func (vm *VM) thisString(method string, call goja.FunctionCall) goja.String {
 	if call.This == nil || goja.IsUndefined(call.This) || goja.IsNull(call.This) {
 		vm.ThrowType("String.prototype.%s called on null or undefined", method)
@@ -87,7 +85,7 @@ func (vm *VM) thisString(method string, call goja.FunctionCall) goja.String {
 	return vm.toString(call.This)
 }
 
-// capLength throws if v says that it has too many elements.
+// capLength throws if the length property of v exceeds maxArray.
 func (vm *VM) capLength(what string, v goja.Value) {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -98,12 +96,12 @@ func (vm *VM) capLength(what string, v goja.Value) {
 	}
 }
 
-// method defines a method as built-in ones are.
+// method defines a method with the property attributes of a built-in.
 func (vm *VM) method(o *goja.Object, name string, arity int, fn func(goja.FunctionCall) goja.Value) error {
 	return o.DefineDataProperty(name, vm.Func(name, arity, fn), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 }
 
-// must returns v, or throws err on.
+// must returns v, or rethrows err.
 func must(v goja.Value, err error) goja.Value {
 	if err != nil {
 		panic(err)

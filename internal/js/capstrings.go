@@ -21,7 +21,7 @@ func (vm *VM) checkConcatenation(call goja.FunctionCall) goja.Value {
 	return v
 }
 
-// repeat is String.prototype.repeat.
+// repeat implements String.prototype.repeat.
 func (vm *VM) repeat(call goja.FunctionCall) goja.Value {
 	s := vm.thisString("repeat", call)
 	count := math.Trunc(call.Argument(0).ToFloat())
@@ -52,7 +52,7 @@ func (vm *VM) repeated(s goja.String, n int) goja.String {
 	return b.String()
 }
 
-// pad is String.prototype.padStart and padEnd.
+// pad implements String.prototype.padStart and padEnd.
 func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value {
 	s := vm.thisString(method, call)
 	length := call.Argument(0).ToFloat()
@@ -77,7 +77,7 @@ func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value 
 	return s.Concat(fill)
 }
 
-// capReplace puts a bound on the result of replace or replaceAll.
+// capReplace bounds the result of replace or replaceAll.
 func (vm *VM) capReplace(proto *goja.Object, name string) error {
 	original, _ := goja.AssertFunction(proto.Get(name))
 	return vm.method(proto, name, 2, func(call goja.FunctionCall) goja.Value {
@@ -95,12 +95,12 @@ func (vm *VM) capReplace(proto *goja.Object, name string) error {
 	})
 }
 
-// delegates reports whether a method of strings is called on an object, with a pattern that may get that object
-// unconverted, as its [Symbol.replace], [Symbol.split] or the like does.
+// delegates reports whether the receiver and the pattern of a string method are both objects. The pattern's
+// [Symbol.replace], [Symbol.split] or similar method may then get the receiver unconverted.
 func delegates(call goja.FunctionCall) bool { return isObject(call.This) && isObject(call.Argument(0)) }
 
-// replacedLength bounds the length of s.replace(pattern, replacement). Where
-// the replacement is computed by a function the script can be interrupted.
+// replacedLength returns an upper bound on the length of s.replace(pattern, replacement), or 0 if no check is needed. A
+// replacer function needs none, because it can be interrupted.
 func (vm *VM) replacedLength(s goja.String, call goja.FunctionCall) float64 {
 	with, ok := call.Argument(1).(goja.String)
 	if !ok {
@@ -112,7 +112,7 @@ func (vm *VM) replacedLength(s goja.String, call goja.FunctionCall) float64 {
 		each += float64(dollars) * length
 	}
 	if (length+1)*each+length <= maxString {
-		return 0 // even if every place matched
+		return 0 // within the limit even if every position matches
 	}
 	matches := 1.0
 	switch pattern := call.Argument(0).(type) {
@@ -128,7 +128,7 @@ func (vm *VM) replacedLength(s goja.String, call goja.FunctionCall) float64 {
 	return length + matches*each
 }
 
-// countMatches returns how often a regular expression matches.
+// countMatches returns the number of matches of pattern in s.
 func (vm *VM) countMatches(s goja.String, pattern *goja.Object) float64 {
 	match, ok := goja.AssertFunction(vm.rt.ToValue(s).ToObject(vm.rt).Get("match"))
 	if !ok {
@@ -144,8 +144,8 @@ func (vm *VM) countMatches(s goja.String, pattern *goja.Object) float64 {
 	return 0
 }
 
-// subject replaces what a method of strings is called on by its text, and
-// returns that; nil if it has none, which the method will complain about.
+// subject converts the receiver of a string method to a string in place and returns it. It returns nil for null and
+// undefined, for which the method itself throws.
 func (vm *VM) subject(call *goja.FunctionCall) goja.String {
 	if call.This == nil || goja.IsUndefined(call.This) || goja.IsNull(call.This) {
 		return nil
@@ -155,7 +155,7 @@ func (vm *VM) subject(call *goja.FunctionCall) goja.String {
 	return s
 }
 
-// checkLength refuses strings that are longer than most.
+// checkLength throws if s is longer than most.
 func (vm *VM) checkLength(name string, s goja.String, most int) {
 	vm.checkpoint()
 	if s != nil && s.Length() > most {
@@ -163,12 +163,12 @@ func (vm *VM) checkLength(name string, s goja.String, most int) {
 	}
 }
 
-// checkNormalized is for methods that bring a string into a normal form first.
+// checkNormalized checks the receiver of methods that normalize it.
 func (vm *VM) checkNormalized(name string, call *goja.FunctionCall) {
 	vm.checkLength(name, vm.subject(call), maxNormalized)
 }
 
-// checkSearch is for methods that take a regular expression, or make one of a string.
+// checkSearch checks methods that take a regular expression or compile one from a string.
 func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 	if delegates(*call) {
 		return
@@ -190,7 +190,7 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 	}
 }
 
-// checkSplit counts the parts where they may be many.
+// checkSplit throws if split would return too many parts.
 func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 	if delegates(*call) {
 		return
@@ -213,7 +213,7 @@ func isObject(v goja.Value) bool {
 	return ok
 }
 
-// checkText refuses strings where their characters would become properties.
+// checkText throws if a string argument is too long for a function that treats its characters as properties.
 func (vm *VM) checkText(name string, call *goja.FunctionCall) {
 	for _, v := range call.Arguments {
 		if obj, ok := v.(*goja.Object); ok && obj.ClassName() == "String" {
@@ -225,8 +225,7 @@ func (vm *VM) checkText(name string, call *goja.FunctionCall) {
 	}
 }
 
-// newEncode returns a function that makes one of the functions that write most
-// characters as several.
+// newEncode returns a factory for encodeURI or a similar function that expands its input, with a limit on the input.
 func newEncode(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		original := native(vm.builtin(name))

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// slice is how long the scheduler of Go lets a goroutine run while others wait.
+// slice is the Go scheduler's time slice: how long a goroutine runs while others are runnable.
 const slice = 10 * time.Millisecond
 
-// epoch is a moment before the first reading.
+// epoch is a time before the first clock reading.
 var epoch = time.Now().Add(-tick) //nolint:gochecknoglobals // it never changes
 
-// clocks are what the watchdog sees of the process at a tick.
+// clocks is the watchdog's sample of the process at a tick.
 type clocks struct {
 	real       time.Duration // since epoch
-	cpu        time.Duration // that the process has used since it began
-	processors int           // that it may have at a time
-	wanted     int           // goroutines that have or want one, the watchdog's not counted
-	turned     bool          // whether each of them has had its turn since that was last so
+	cpu        time.Duration // used by the process since it started
+	processors int           // GOMAXPROCS
+	wanted     int           // running and runnable goroutines, excluding the watchdog's
+	turned     bool          // whether each of them has been scheduled since this was last true
 }
 
 func (w *watchdog) readClocks() clocks {
@@ -33,21 +33,20 @@ func (w *watchdog) readClocks() clocks {
 	}
 }
 
-// queue waits for one turn of the scheduler, as a script does that has to give up its processor.
+// queue waits for one scheduler round, as a preempted script does.
 func (w *watchdog) queue() {
 	runtime.Gosched()
 	w.queued.Store(false)
 }
 
-// share returns how much of the time since the last tick a script can have computed,
-// if it was running all the time. scripts is how many are. Nothing tells how long one
-// goroutine has had a processor, but three things are known:
+// share estimates the CPU time that a script has used since the last tick, if it was active throughout. scripts is the
+// number of active scripts. Go does not report CPU time per goroutine, so the estimate rests on three facts:
 //
-//   - While more want one than there are, each has it for one slice in a turn of the
-//     scheduler. Among hundreds a script waits nearly all the time.
-//   - A processor that a goroutine has is not always given to the process, which may
-//     be stopped, throttled or starved by others: its CPU time tells how much was.
-//   - A machine that was stopped may not know it: no tick charges more than a slice.
+//   - While there are more runnable goroutines than processors, each runs for one slice per scheduler round. Among
+//     hundreds, a script waits nearly all the time.
+//   - The process may be stopped, throttled or starved while a goroutine holds a processor. The process's CPU time
+//     shows how much it really ran.
+//   - The clocks of a suspended machine may not show the suspension, so no tick charges more than one slice.
 func (w *watchdog) share(now clocks, scripts int) time.Duration {
 	passed, cpu := now.real-w.last.real, now.cpu-w.last.cpu
 	w.last = now

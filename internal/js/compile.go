@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
 )
 
-// Source is one module: its name, language and text.
+// Source is one module: its name, language and code.
 type Source = compiler.Source
 
 // The languages of a [Source].
@@ -30,34 +30,32 @@ type Program struct {
 	entry     string
 	entryFile string
 	mask      uint32
-	trial     bool   // it has not run yet: its data is looked at when it does
+	readsData bool   // not run yet; the first run reads the data export
 	data      []byte // JSON of the export that Options.Data names, or nil
 	regexes   *sharedRegexes
-	english   *sync.Once // for saying that Intl lacks a language
+	english   *sync.Once // warns once that Intl lacks a locale
 }
 
 // Has reports whether the program has the hook with that number.
 func (p *Program) Has(hook int) bool { return p.mask&(1<<hook) != 0 }
 
-// Data returns the export that Options.Data names as JSON, nil if there is none or it is a function. What
-// cannot be JSON is null.
+// Data returns the export that Options.Data names as JSON, or nil if it is missing or a function. A value that cannot
+// be serialized yields null.
 func (p *Program) Data() []byte { return p.data }
 
-// Imports reports whether the entry imports another module, perhaps through a third one.
+// Imports reports whether the entry imports module, directly or indirectly.
 func (p *Program) Imports(module string) bool { return p.Imported[module] }
 
 // Entry returns the name of the entry module.
 func (p *Program) Entry() string { return p.entry }
 
-// Check is what happens when one module is put: its size, nesting, syntax and
-// imports of host modules are checked, its hooks must be functions, and its
-// top level runs once under the limits. Imports of other modules are not
-// looked at: they read as something that can be called, constructed and
-// iterated over, and if the top level uses one, what goes wrong in it says
-// nothing and is ignored.
+// Check validates a single module when it is stored. It checks the size, nesting, syntax and host module imports,
+// requires hooks to be functions, and runs the top level once under the limits. Imports of other modules are not
+// resolved: they become stubs that can be called, constructed and iterated. A failure after the top level has used a
+// stub is inconclusive and is ignored.
 //
-// The error joins what was found, each an *Error; see Errors. The warning is for what is
-// accepted but probably not meant.
+// The error joins one *Error per problem; see Errors. The warning describes code that is accepted but probably
+// unintended.
 func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warning string, err error) {
 	lim = lim.withDefaults()
 	p, err := e.build([]Source{src}, true)
@@ -77,10 +75,10 @@ func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warning str
 	return warning, err
 }
 
-// Compile bundles the sources, of which the first is the entry, and runs the
-// top level once under the limits. The result is cached by content.
+// Compile bundles the sources, of which the first is the entry, and runs the top level once under the limits. The
+// result is cached by content.
 //
-// The error joins what was found, each an *Error; see Errors.
+// The error joins one *Error per problem; see Errors.
 func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Program, error) {
 	if len(sources) == 0 {
 		return nil, &Error{Kind: Import, Message: "no module"}
@@ -92,14 +90,14 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 		if err != nil {
 			return nil, err
 		}
-		p.trial = e.data != ""
+		p.readsData = e.data != ""
 		vm, err := e.tryVM(ctx, p, lim, sources[0])
 		if err != nil {
 			return nil, err
 		}
 		e.dog.remove(&vm.slot)
 		q := *p
-		q.trial, q.data = false, vm.data
+		q.readsData, q.data = false, vm.data
 		for i, fn := range vm.hooks {
 			if fn != nil {
 				q.mask |= 1 << i
@@ -118,7 +116,7 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 	return p, err
 }
 
-// tryVM makes the first VM of a program.
+// tryVM creates the first VM of a program, and adds a source position to a NotFunction error.
 func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source) (*VM, error) {
 	vm, err := e.newVM(ctx, p, lim, nil)
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Kind == NotFunction {
@@ -127,7 +125,7 @@ func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source
 	return vm, err
 }
 
-// contentHash identifies sources together with the CPU limit that they are tried under.
+// contentHash returns the cache key for sources and the CPU limit of their first run.
 func contentHash(sources []Source, lim Limits) (sum [32]byte) {
 	h := sha256.New()
 	var n [8]byte
@@ -147,7 +145,7 @@ func contentHash(sources []Source, lim Limits) (sum [32]byte) {
 	return sum
 }
 
-// build makes a program without running it.
+// build compiles a program without running it.
 func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 	defer func() {
 		if kind := KindOf(err); kind != 0 {

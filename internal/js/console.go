@@ -11,13 +11,12 @@ import (
 )
 
 const (
-	// maxLines is how many lines one call of a hook may write to the console.
+	// maxLines is the most lines that one hook call may write to the console.
 	maxLines = 1000
-	// maxLogged is how many bytes that may be.
+	// maxLogged is the corresponding limit in bytes.
 	maxLogged = 256 << 10
 )
 
-// consoleMethods are the methods of console. Each is given the arguments.
 var consoleMethods = map[string]func(c *console, args []goja.Value){
 	"log":   func(c *console, args []goja.Value) { c.log(zapcore.InfoLevel, args) },
 	"info":  func(c *console, args []goja.Value) { c.log(zapcore.InfoLevel, args) },
@@ -55,7 +54,7 @@ var consoleMethods = map[string]func(c *console, args []goja.Value){
 	"groupEnd": func(c *console, _ []goja.Value) { c.indent = strings.TrimSuffix(c.indent, "  ") },
 }
 
-// console is what the console of one VM remembers, of one call only.
+// console is the console state of a VM. It is reset for each call.
 type console struct {
 	vm     *VM
 	call   uint64
@@ -68,9 +67,8 @@ type console struct {
 
 type consoleKey struct{}
 
-// newConsole makes console. Its methods write to the VM's logger, formatted as
-// util.format does. What a call writes beyond a bound is dropped, so that a script
-// that logs in a loop does not fill a disk.
+// newConsole creates console. Its methods write to the VM's logger, formatted as by util.format. Output beyond the
+// per-call limits is dropped, so that logging in a loop cannot fill the disk.
 func newConsole(vm *VM) goja.Value {
 	var methods []Export
 	for _, name := range consoleNames {
@@ -79,7 +77,7 @@ func newConsole(vm *VM) goja.Value {
 	return vm.Lazy(methods)
 }
 
-// Console returns the methods of console, for a module of that name.
+// Console returns the methods of console as exports, for use as a host module.
 func Console() []Export {
 	var methods []Export
 	for _, name := range consoleNames {
@@ -108,12 +106,11 @@ func newConsoleMethod(name string) func(*VM) goja.Value {
 	}
 }
 
-// log writes values as Format puts them.
 func (c *console) log(level zapcore.Level, args []goja.Value) {
 	c.write(level, func() string { return c.vm.Format(args) })
 }
 
-// write writes a line, which is made only if somebody wants it.
+// write logs a line. It calls line only if the level is enabled.
 func (c *console) write(level zapcore.Level, line func() string) {
 	if c.lines > maxLines {
 		return
@@ -135,7 +132,7 @@ func (c *console) write(level zapcore.Level, line func() string) {
 	entry.Write(c.vm.consoleFields()...)
 }
 
-// consoleFields says where a line comes from.
+// consoleFields returns the log fields that identify the running hook.
 func (vm *VM) consoleFields() []zap.Field {
 	if vm.run.hook == "" {
 		return nil
@@ -143,7 +140,7 @@ func (vm *VM) consoleFields() []zap.Field {
 	return []zap.Field{zap.String("hook", vm.run.hook)}
 }
 
-// trace writes values and where the script is.
+// trace logs its arguments and a stack trace.
 func (c *console) trace(args []goja.Value) {
 	c.write(zapcore.DebugLevel, func() string {
 		stack := c.vm.newError("Error", "").Get("stack").String()
@@ -153,7 +150,6 @@ func (c *console) trace(args []goja.Value) {
 	})
 }
 
-// dir writes one value.
 func (c *console) dir(args []goja.Value) {
 	c.write(zapcore.InfoLevel, func() string {
 		if len(args) == 0 {
@@ -163,7 +159,7 @@ func (c *console) dir(args []goja.Value) {
 	})
 }
 
-// elapsed writes how long ago time was called with a label.
+// elapsed logs the time since console.time was called with the label.
 func (c *console) elapsed(args []goja.Value) {
 	label := labelOf(args)
 	start, ok := c.clocks[label]
@@ -177,7 +173,7 @@ func (c *console) elapsed(args []goja.Value) {
 	})
 }
 
-// maxIndent is how deep groups are shown.
+// maxIndent is the maximum indentation of console groups.
 const maxIndent = 40
 
 func (c *console) group(args []goja.Value) {
@@ -196,7 +192,7 @@ func labelOf(args []goja.Value) string {
 	return truncate(args[0].String(), 1000)
 }
 
-// after puts a separator before text, if there is any.
+// after returns separator + text, or "" if text is empty.
 func after(separator, text string) string {
 	if text == "" {
 		return ""

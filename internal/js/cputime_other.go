@@ -7,6 +7,6 @@ import (
 	"time"
 )
 
-// cpuTime stands in for the CPU time of the process, which is not known here: it is
-// taken to have all processors.
+// cpuTime approximates the process's CPU time, which is unavailable on this platform, by assuming that it uses all
+// processors.
 func cpuTime() time.Duration { return time.Since(epoch) * time.Duration(runtime.GOMAXPROCS(0)) }

@@ -11,5 +11,5 @@ func cpuTime() time.Duration {
 	self, _ := syscall.GetCurrentProcess()
 	_ = syscall.GetProcessTimes(self, &created, &exited, &kernel, &user) // cannot fail for this process
 	ticks := func(t syscall.Filetime) int64 { return int64(t.HighDateTime)<<32 + int64(t.LowDateTime) }
-	return time.Duration(ticks(kernel)+ticks(user)) * 100 // of 100 ns
+	return time.Duration(ticks(kernel)+ticks(user)) * 100 // in units of 100 ns
 }

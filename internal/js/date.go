@@ -12,8 +12,8 @@ const (
 	maxTimeValue = 8.64e15 // the range of a Date, in milliseconds on either side of 1970
 )
 
-// newDate returns a function that makes Date for a time zone. goja's own accepts strings that are not dates, and
-// resolves local times around a change of offset as Go does.
+// newDate returns a factory for the Date constructor in a time zone. goja's own accepts invalid date strings, and
+// resolves local times around an offset transition by Go's rules.
 func newDate(zone *time.Location) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		original := vm.builtin("Date")
@@ -24,7 +24,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		parse := vm.Func("parse", 1, func(call goja.FunctionCall) goja.Value {
 			return vm.rt.ToValue(parseDate(vm.toString(call.Argument(0)).String(), zone))
 		})
-		// Errors cannot happen: the objects are ordinary ones.
+		// These are ordinary objects, so the calls cannot fail.
 		host := vm.rt.NewObject()
 		_ = host.Set("Original", original)
 		_ = host.Set("parse", parse)
@@ -53,7 +53,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 	}
 }
 
-// wallOf returns what a clock in the zone reads at a time value, as milliseconds since it read 1970-01-01.
+// wallOf converts a time value to local time in zone, in milliseconds since 1970-01-01 00:00 local time.
 func wallOf(t float64, zone *time.Location) float64 {
 	if !(math.Abs(t) <= maxTimeValue+2*millisPerDay) {
 		return math.NaN()
@@ -62,8 +62,8 @@ func wallOf(t float64, zone *time.Location) float64 {
 	return t + float64(offset)*1000
 }
 
-// instantOf is the inverse of wallOf. As ECMA-262 requires, a reading that is repeated or skipped takes the offset
-// from before the change.
+// instantOf is the inverse of wallOf. As ECMA-262 requires, a repeated or skipped local time uses the offset before the
+// transition.
 func instantOf(wall float64, zone *time.Location) float64 {
 	withOffsetAt := func(t float64) float64 { return wall - (wallOf(t, zone) - t) }
 	before, after := withOffsetAt(wall-millisPerDay), withOffsetAt(wall+millisPerDay)

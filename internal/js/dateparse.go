@@ -21,7 +21,7 @@ var (
 	dateOffset = regexp.MustCompile(`^([+-])(\d\d??)(?::?(\d\d))?\b`)
 )
 
-// dateFields is a date as it was written.
+// dateFields holds the parsed fields of a date string.
 type dateFields struct {
 	year, month, day, hour, minute, second, milli int
 
@@ -29,8 +29,8 @@ type dateFields struct {
 	offset int  // in minutes
 }
 
-// parseDate is Date.parse. Beyond the format of ECMA-262 it reads the formats that V8 does, such as those of HTTP
-// and email, "2021-04-18 10:00" and "4/18/2021 10:00 PM".
+// parseDate implements Date.parse. Besides the ECMA-262 format, it accepts those that V8 does, such as HTTP and email
+// dates, "2021-04-18 10:00" and "4/18/2021 10:00 PM".
 func parseDate(s string, zone *time.Location) float64 {
 	if len(s) > maxDateLength {
 		return math.NaN()
@@ -57,7 +57,7 @@ func parseDate(s string, zone *time.Location) float64 {
 	return t
 }
 
-// dateNumber reads digits. It returns 0 for none, and for too many a number that fits no field.
+// dateNumber parses digits. It returns 0 for "", and on overflow a number that is out of range for every field.
 func dateNumber(s string) int {
 	n, _ := strconv.ParseInt(s, 10, 24)
 	return int(n)

@@ -2,10 +2,9 @@ package js
 
 import "errors"
 
-// Do calls fn, Go code that may call into the script, as a part of the call and
-// under its limits: conversions of a result that run toString or toJSON, for
-// example. It is for the time between Wait and End. The error is what fn has
-// returned, or an *Error for what the script has thrown or broken in it.
+// Do calls fn as part of the call and under its limits. fn is Go code that may call into the script, such as a
+// conversion that runs toString or toJSON. Call Do between Wait and End. It returns fn's error, or an *Error if the
+// script throws or exceeds a limit.
 func (r *Run) Do(fn func() error) error {
 	vm := r.vm
 	if vm.dead {
@@ -19,7 +18,7 @@ func (r *Run) Do(fn func() error) error {
 		err = e
 	}
 	failed := r.err
-	r.leave() // may find that fn has taken too long
+	r.leave() // may detect that fn exceeded a limit
 	if r.err != failed {
 		err = r.err
 	}

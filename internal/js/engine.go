@@ -14,51 +14,46 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
 )
 
-// Module is a host module: what scripts import under a name that is not a
-// module of their own, such as "dgate/http".
+// Module is a host module: one that is implemented in Go and that scripts import by name, such as "dgate/http".
 type Module struct {
 	Name    string
 	Exports []Export
-	// Refused is why scripts cannot import the module here. Default: they can.
+	// Refused, if not empty, is the reason that scripts cannot import the module in this engine.
 	Refused string
 }
 
-// Export is one export of a host module. New makes its value; it runs once
-// per VM, on the VM's goroutine, the first time a script refers to it.
+// Export is one export of a host module. New creates its value; it runs once per VM, on the VM's goroutine, the first
+// time a script refers to it.
 type Export struct {
 	Name string
 	New  func(*VM) goja.Value
 }
 
-// Global is a name in the global scope, made on first use like an Export.
+// Global is a name in the global scope, created on first use like an Export.
 type Global = Export
 
 // Options configure an Engine. They must not be changed afterwards.
 type Options struct {
-	// Hooks are the names of the functions looked for in the entry module, in
-	// bit order. At most 32.
+	// Hooks are the names of the functions to look up in the entry module, in bit order. There may be at most 32.
 	Hooks []string
-	// Aliases map names in Hooks to another name of that hook. An alias counts
-	// only where the hook itself is absent.
+	// Aliases map names in Hooks to alternative names. An alias is used only if the hook itself is absent.
 	Aliases map[string]string
-	// Members map names in Hooks to the name of a method that stands for that hook. They
-	// are only looked for in the default export, and count only where the hook and
-	// its alias are absent; see VM.Member.
+	// Members map names in Hooks to methods of the default export that can replace them. A member is used only if the
+	// hook and its alias are absent; see VM.Member.
 	Members map[string]string
-	// Lenient are hooks that are absent where something else than a function has their name.
+	// Lenient lists the hooks for which a non-function value counts as absent instead of as an error.
 	Lenient []string
-	// Data is the name of an export of the entry module that is no hook; see Program.Data.
+	// Data names an export of the entry module that holds data instead of a hook; see Program.Data.
 	Data string
 	// Modules are the host modules.
 	Modules []Module
-	// Globals are made when a script first uses them.
+	// Globals are created when a script first uses them.
 	Globals []Global
-	// Env returns process.env; nil means that it is empty. It is called once
-	// per VM that reads it, with the context of the call that does.
+	// Env returns process.env; if nil, process.env is empty. It is called once per VM, with the context of the call
+	// that first uses process.
 	Env func(context.Context) map[string]string
-	// Failed is told of each call, load or compilation of a script that has
-	// failed, once. hook is empty for what is not a call of one. It must not
-	// block. Default: nobody is.
+	// Failed, if not nil, is called once for each failed call, load or compilation. hook is empty unless a hook call
+	// failed. It must not block.
 	Failed func(hook string, kind Kind)
 	// Replays is set for the engine of a rehearsal: see [VM.Now] and [VM.Random].
 	Replays bool
@@ -84,21 +79,21 @@ type Engine struct {
 	recent   [maxPrograms]atomic.Pointer[[32]byte] // the keys of cache, as a ring
 	compiled atomic.Uint64                         // the position in recent
 
-	vms   atomic.Int64 // how many there are
-	vmMax atomic.Int64 // how many there may be: four times the largest Limits.VMs of a pool
-	lent  atomic.Int64 // how many are lent out or promised
+	vms   atomic.Int64 // number of live VMs
+	vmMax atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
+	lent  atomic.Int64 // VMs that are borrowed or reserved
 
 	budgets sync.Map            // of *budget, by capacity and body limit
 	turns   *semaphore.Weighted // for processing large bodies: one per processor
 
 	poolsMu sync.Mutex
-	pools   []*Pool // those that may have VMs
+	pools   []*Pool // pools that may have VMs
 }
 
 // maxPrograms bounds the cache of compiled programs. Pools keep those in use alive regardless.
 const maxPrograms = 256
 
-// hookName is a hook and the other names it is found under.
+// hookName is a hook's name and its alternatives.
 type hookName struct {
 	name    string
 	aliases []string

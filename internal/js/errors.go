@@ -8,28 +8,28 @@ import (
 	"github.com/dop251/goja"
 )
 
-// Kind says how a script failed.
+// Kind classifies a script failure.
 type Kind uint8
 
-// The kinds. Syntax, Import, TooLarge and NotFunction are found before a
-// module runs. Busy is not the fault of the script.
+// Failure kinds. Syntax, Import, TooLarge and NotFunction are detected before any hook runs. Busy is not the script's
+// fault.
 const (
-	Syntax       Kind = iota + 1 // the source does not parse, or uses what the engine cannot run
-	Import                       // an import names nothing that can be imported
-	Throw                        // an exception that nothing caught
+	Syntax       Kind = iota + 1 // the source does not parse, or uses unsupported syntax
+	Import                       // an import cannot be resolved
+	Throw                        // an uncaught exception
 	Reject                       // the promise that a hook returned was rejected
-	CPU                          // computed for longer than Limits.CPU
+	CPU                          // exceeded Limits.CPU
 	Timeout                      // took longer than Limits.Timeout
 	Heap                         // made the heap grow by more than Limits.Heap
 	Stack                        // calls nested deeper than Limits.Stack
-	NeverSettles                 // waits for a promise that nothing can settle any more
+	NeverSettles                 // awaits a promise that can no longer settle
 	Panic                        // Go code panicked
 	Busy                         // no VM or not enough memory was free in time
 	Cancelled                    // the caller's context ended
 	TooLarge                     // the source is larger or nests deeper than allowed
-	NotFunction                  // what is exported under a hook's name is no function
-	Body                         // wanted a body that is larger than Limits.Body
-	Refused                      // wanted to connect to where it may not
+	NotFunction                  // the export with a hook's name is not a function
+	Body                         // tried to buffer a body larger than Limits.Body
+	Refused                      // tried to connect to a forbidden address
 )
 
 var kindNames = [...]string{
@@ -39,7 +39,7 @@ var kindNames = [...]string{
 	Body: "body", Refused: "refused",
 }
 
-// String returns a name in snake case, fit for a metric label.
+// String returns a snake_case name, suitable for a metric label.
 func (k Kind) String() string {
 	if int(k) < len(kindNames) && kindNames[k] != "" {
 		return kindNames[k]
@@ -47,26 +47,23 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Error is how a script failed. Every error of this package that is about a
-// script is one.
+// Error describes a script failure. All script-related errors of this package have this type.
 type Error struct {
 	// Module is the name of the entry module, or of the module at fault where that is known.
 	Module string
-	// Hook is the name of the function that was called; empty for what happens at load.
+	// Hook is the name of the function that was called. It is empty for load errors.
 	Hook string
-	// Kind says how it failed.
+	// Kind classifies the failure.
 	Kind Kind
-	// File, Line and Column are a position in the source as it was written,
-	// counted from 1; zero if there is none.
+	// File, Line and Column are the 1-based position in the original source, or zero if unknown.
 	File         string
 	Line, Column int
-	// Message is what went wrong, in one line.
+	// Message is a one-line description.
 	Message string
 	// Stack is the stack of the exception with positions in the sources, or of
 	// the Go panic. It may be empty.
 	Stack string
-	// Value is what was thrown; nil if nothing was. It may only be used on its
-	// VM, before Run.End.
+	// Value is the thrown value, or nil. It may be used only on its VM, before Run.End.
 	Value goja.Value
 	// Err is the cause, if it is a Go error.
 	Err error
@@ -95,8 +92,7 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Errors returns all script errors inside err, in order. A compilation
-// reports every mistake it has found, joined.
+// Errors returns all script errors in err, in order. A compilation joins all the errors that it finds.
 func Errors(err error) []*Error {
 	switch e := err.(type) { //nolint:errorlint // it walks the tree itself
 	case nil:
@@ -130,8 +126,8 @@ type TypeError struct{ Message string }
 // Error returns the message.
 func (e *TypeError) Error() string { return e.Message }
 
-// LimitError is an error of a host module that is a limit of its own: a run that
-// fails with it, because the script does not catch it, has its kind.
+// LimitError reports that a host module's own limit was exceeded. If the script does not catch it, the run fails with
+// its Kind.
 type LimitError struct {
 	Kind    Kind
 	Message string

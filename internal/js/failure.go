@@ -18,7 +18,7 @@ func (r *Run) fail(e *Error) *Run {
 	return r
 }
 
-// goError is a Go panic as an error.
+// goError wraps a Go panic.
 type goError struct {
 	value any
 	stack []byte
@@ -41,8 +41,8 @@ func panicError(x any) error {
 	return &goError{x, debug.Stack()}
 }
 
-// worst is failure for a panic. It runs no script.
-func (vm *VM) worst(x any) *Error {
+// panicFailure is like failure for a recovered panic. It runs no JavaScript.
+func (vm *VM) panicFailure(x any) *Error {
 	err := panicError(x)
 	if ex, ok := errors.AsType[*goja.Exception](err); ok {
 		e := &Error{Kind: Throw, Message: "exception", Value: ex.Value()}
@@ -52,8 +52,7 @@ func (vm *VM) worst(x any) *Error {
 	return vm.failure(err, Throw)
 }
 
-// failure turns an error out of goja into ours. Where the script can no longer
-// be trusted to run, the VM is marked.
+// failure converts an error from goja to an *Error, and marks the VM dead if it cannot safely run again.
 func (vm *VM) failure(err error, kind Kind) *Error {
 	var (
 		own         *Error
@@ -89,7 +88,7 @@ func (vm *VM) failure(err error, kind Kind) *Error {
 	return &Error{Kind: kind, Message: err.Error(), Err: err}
 }
 
-// interrupted returns the error for a limit that was broken.
+// interrupted marks the VM dead and returns the error for an interrupt of the given kind.
 func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
 	vm.dead = true
 	e := &Error{Kind: kind}
@@ -124,7 +123,7 @@ func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
 	return e
 }
 
-// contextKind tells a limit from a caller that has gone.
+// contextKind classifies why ctx is done: overload, a timeout or cancellation by the caller.
 func contextKind(ctx context.Context) Kind {
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, errNoMemory), errors.Is(cause, errNoTurn):
@@ -171,8 +170,8 @@ func (vm *VM) handled(p *goja.Promise) {
 	}
 }
 
-// Unhandled returns why promises were rejected in this call that nothing has handled, the first ten. End logs those
-// that nobody has asked for.
+// Unhandled returns the first ten unhandled promise rejections of this call. End logs any that were not retrieved this
+// way.
 func (r *Run) Unhandled() []*Error {
 	vm := r.vm
 	if len(vm.rejected) == 0 {
@@ -184,7 +183,7 @@ func (r *Run) Unhandled() []*Error {
 		if vm.dead {
 			break
 		}
-		all = append(all, vm.thrown(p.Result(), nil, Reject)) // which recovers by itself
+		all = append(all, vm.thrown(p.Result(), nil, Reject)) // thrown recovers from panics
 	}
 	clear(vm.rejected)
 	vm.rejected = vm.rejected[:0]

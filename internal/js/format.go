@@ -7,13 +7,12 @@ import (
 	"github.com/dop251/goja"
 )
 
-// Format puts values into a line as console.log does: if the first is a
-// string, its %s, %d, %i, %f, %j, %o and %O take the next values; what is left
-// is appended, strings as they are and the rest as Inspect writes it. What is
-// longer than 16 KiB is cut off.
+// Format formats values as console.log does. If the first is a string, its %s, %d, %i, %f, %j, %o and %O specifiers
+// consume the following values. The rest are appended: strings verbatim, other values as by Inspect. The result is
+// truncated to 16 KiB.
 func (vm *VM) Format(args []goja.Value) string { return vm.FormatUpTo(args, maxLine) }
 
-// FormatUpTo is Format with another limit, in bytes.
+// FormatUpTo is like Format, but truncates to limit bytes.
 func (vm *VM) FormatUpTo(args []goja.Value, limit int) string {
 	var b strings.Builder
 	if len(args) > 0 {

@@ -9,8 +9,7 @@ import (
 	"github.com/dop251/goja"
 )
 
-// builtinGlobals are the globals of the engine itself. Those of Options with
-// the same name replace them.
+// builtinGlobals are the engine's own globals. Options.Globals override them by name.
 var builtinGlobals []Export
 
 func init() {
@@ -51,14 +50,13 @@ func init() {
 	}
 }
 
-// globalNames is the prototype of the global object. What is asked of it is
-// made, or taken from the global object that goja made, and then defined on the
-// global object itself, so that it is asked once. Thus nothing that a script
-// does not use costs anything, and goja's own global object is out of reach.
+// globalNames is the prototype of the global object. On first access it creates a global, or takes it from goja's
+// original global object, and defines it on the global object, so each name is resolved once. Unused globals cost
+// nothing, and scripts cannot reach goja's own global object.
 type globalNames struct {
 	vm       *VM
 	original *goja.Object
-	made     []string // asking for one of these again means that the script has deleted it
+	made     []string // a second lookup of one of these means that the script deleted it
 }
 
 func (g *globalNames) Get(key string) goja.Value {
@@ -79,7 +77,7 @@ func (g *globalNames) Get(key string) goja.Value {
 	return v
 }
 
-// Set is called when a script assigns to a global that is not made yet.
+// Set is called when a script assigns to a global that has not been created yet.
 func (g *globalNames) Set(key string, v goja.Value) bool {
 	return g.vm.rt.GlobalObject().DefineDataProperty(key, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE) == nil
 }
@@ -88,8 +86,8 @@ func (g *globalNames) Has(key string) bool {
 	return g.vm.isGlobal(key) && !slices.Contains(g.made, key)
 }
 
-// isGlobal reports whether there is a built-in global of that name. It does not ask goja's global object, which
-// would make all that it has.
+// isGlobal reports whether name is a built-in global. It does not query goja's global object, which would instantiate
+// all its properties.
 func (vm *VM) isGlobal(name string) bool {
 	return vm.engine.globals[name] != nil || slices.Contains(originalNames(), name)
 }
@@ -109,10 +107,10 @@ func (vm *VM) installGlobals() error {
 		_ = g.DefineDataProperty(name, original.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	}
 	vm.rt.SetGlobalObject(g)
-	return vm.installGuards()
+	return vm.installBuiltinLimits()
 }
 
-// builtin returns one of goja's own globals, whatever the script has put in its place.
+// builtin returns one of goja's original globals, even if the script has replaced it.
 func (vm *VM) builtin(name string) *goja.Object {
 	obj, _ := vm.original.Get(name).(*goja.Object)
 	return obj
@@ -120,7 +118,7 @@ func (vm *VM) builtin(name string) *goja.Object {
 
 func newGlobalThis(vm *VM) goja.Value { return vm.rt.GlobalObject() }
 
-// newJSON makes JSON, with another parse and stringify.
+// newJSON creates JSON, with this package's parse and stringify.
 func newJSON(vm *VM) goja.Value {
 	obj := vm.builtin("JSON")
 	_ = obj.DefineDataProperty("parse", vm.newJSONParse(), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
@@ -128,13 +126,13 @@ func newJSON(vm *VM) goja.Value {
 	return obj
 }
 
-// newDataView makes DataView, which can return a BigInt.
+// newDataView creates DataView. It installs BigInt first, because a DataView can return one.
 func newDataView(vm *VM) goja.Value {
 	vm.rt.Get("BigInt")
 	return vm.builtin("DataView")
 }
 
-// newProcess makes process, which has nothing but env and host.
+// newProcess creates process, which has only env and host.
 func newProcess(vm *VM) goja.Value {
 	p := vm.rt.NewObject()
 	env := vm.rt.NewObject()

@@ -1,8 +1,8 @@
 package js
 
-// growth estimates how much of the heap's growth one call has caused. Go does not count allocations by goroutine,
-// so the estimate comes from timing: when the heap reaches a new peak, the rise is divided among those who were
-// running. Whatever happens while a call waits is not charged to it.
+// growth estimates how much of the heap's growth one call has caused. Go does not count allocations by goroutine, so
+// the estimate comes from timing: when the heap reaches a new peak, the increase is divided among the goroutines that
+// were running. Growth while a call waits is not charged to it.
 type growth struct {
 	base    uint64 // heap size from which growth counts
 	peak    uint64 // largest heap size that has been accounted for; at least base

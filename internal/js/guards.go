@@ -7,44 +7,43 @@ import (
 	"github.com/dop251/goja"
 )
 
-// guard bounds a built-in that can make something huge of something small in a
-// single call, which nothing interrupts and which ends the process where memory runs
-// out. install finds the original in its place and replaces it.
+// builtinLimit bounds a built-in that can produce a huge result from a small input. Such a call cannot be interrupted,
+// and crashes the process if memory runs out. install replaces the original, which is present on o when it runs.
 //
-// A function costs 0.75 KiB, and twice that if it calls the original, so a guarded
-// built-in is not there until a script asks for it: see curtain.
-type guard struct {
+// A function costs 0.75 KiB, and twice that if it wraps the original, so a limit is installed only when a script first
+// accesses the built-in: see lazyBuiltins.
+type builtinLimit struct {
 	name    string
 	install func(vm *VM, o *goja.Object, name string) error
 }
 
-// checked is a guard that looks at the calls first.
-func checked(check func(vm *VM, name string, call *goja.FunctionCall), names ...string) []guard {
-	guards := make([]guard, len(names))
+// checked returns limits that run check before each of the named built-ins.
+func checked(check func(vm *VM, name string, call *goja.FunctionCall), names ...string) []builtinLimit {
+	limits := make([]builtinLimit, len(names))
 	for i, name := range names {
-		guards[i] = guard{name, func(vm *VM, o *goja.Object, name string) error {
+		limits[i] = builtinLimit{name, func(vm *VM, o *goja.Object, name string) error {
 			return vm.limit(o, name, func(name string, call *goja.FunctionCall) { check(vm, name, call) })
 		}}
 	}
-	return guards
+	return limits
 }
 
-// nesting is a guard for what may call itself without any script in between.
-func nesting(name string) guard {
-	return guard{name, func(vm *VM, o *goja.Object, name string) error { return vm.limitDepth(o, name, nil) }}
+// nesting returns a limit for a built-in that can recurse without running JavaScript.
+func nesting(name string) builtinLimit {
+	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error { return vm.limitDepth(o, name, nil) }}
 }
 
-// replaced is a guard that takes the place of the original.
-func replaced(name string, arity int, fn func(*VM, goja.FunctionCall) goja.Value) guard {
-	return guard{name, func(vm *VM, o *goja.Object, name string) error {
+// replaced returns a limit that replaces the built-in with fn.
+func replaced(name string, arity int, fn func(*VM, goja.FunctionCall) goja.Value) builtinLimit {
+	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error {
 		return vm.method(o, name, arity, func(call goja.FunctionCall) goja.Value { return fn(vm, call) })
 	}}
 }
 
-// guards are those of what has the built-ins.
-var guards = map[string][]guard{
+// builtinLimits lists the limits by the object that owns the built-ins.
+var builtinLimits = map[string][]builtinLimit{
 	"String.prototype": slices.Concat(
-		[]guard{
+		[]builtinLimit{
 			replaced("repeat", 1, (*VM).repeat),
 			replaced("padStart", 1, func(vm *VM, call goja.FunctionCall) goja.Value { return vm.pad("padStart", call, true) }),
 			replaced("padEnd", 1, func(vm *VM, call goja.FunctionCall) goja.Value { return vm.pad("padEnd", call, false) }),
@@ -61,7 +60,7 @@ var guards = map[string][]guard{
 		checked((*VM).checkConcat, "concat"),
 	),
 	"Array.prototype": slices.Concat(
-		[]guard{
+		[]builtinLimit{
 			{"join", func(vm *VM, o *goja.Object, _ string) error { return vm.capJoin(o, lengthProperty) }},
 			replaced("flat", 0, (*VM).flat),
 			nesting("toString"),
@@ -70,7 +69,7 @@ var guards = map[string][]guard{
 		checked((*VM).checkKeys, "keys"),
 		checked((*VM).checkConcat, "concat"),
 		checked((*VM).checkElements, "fill", "map", "sort", "toSorted", "toReversed", "toSpliced", "with"),
-		// On arrays, holes stop these.
+		// On arrays, holes trigger a checkpoint in these.
 		checked(func(vm *VM, name string, call *goja.FunctionCall) {
 			if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
 				vm.capLength(name, obj)
@@ -85,7 +84,7 @@ var guards = map[string][]guard{
 	},
 	"Error.prototype": {nesting("toString")},
 	"Object": slices.Concat(
-		[]guard{{"getPrototypeOf", (*VM).skipCurtain}},
+		[]builtinLimit{{"getPrototypeOf", (*VM).skipLazyBuiltins}},
 		checked((*VM).checkText, "keys", "entries", "values", "assign"),
 		checked((*VM).revealAll, "getOwnPropertyNames", "getOwnPropertyDescriptors", "freeze", "seal", "preventExtensions"),
 		checked((*VM).revealOne, "getOwnPropertyDescriptor", "hasOwn"),
@@ -93,31 +92,32 @@ var guards = map[string][]guard{
 	),
 	"Array": append(
 		checked(func(vm *VM, name string, call *goja.FunctionCall) { vm.capLength(name, call.Argument(0)) }, "from"),
-		guard{"fromAsync", (*VM).addFromAsync},
+		builtinLimit{"fromAsync", (*VM).addFromAsync},
 	),
 	"String": checked((*VM).checkRaw, "raw"),
 }
 
-// installGuards installs them. Scripts come by most of this without its name: by constructor, or by what they catch.
-func (vm *VM) installGuards() error {
+// installBuiltinLimits sets up builtinLimits when the VM is created. It cannot wait for a global lookup, because
+// scripts reach most of these objects without one: through constructor properties or caught errors.
+func (vm *VM) installBuiltinLimits() error {
 	str, array, object := vm.rt.ToValue("").ToObject(vm.rt).Prototype(), vm.rt.NewArray().Prototype(), vm.rt.NewObject().Prototype()
 	failure, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
 	errs := []error{
-		vm.hide(str, guards["String.prototype"]),
-		vm.hide(array, guards["Array.prototype"]),
-		vm.hide(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), guards["Function.prototype"]),
-		vm.hide(failure, guards["Error.prototype"]),
-		vm.limitDepth(object, "toLocaleString", nil), // nothing is before this prototype
+		vm.hide(str, builtinLimits["String.prototype"]),
+		vm.hide(array, builtinLimits["Array.prototype"]),
+		vm.hide(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
+		vm.hide(failure, builtinLimits["Error.prototype"]),
+		vm.limitDepth(object, "toLocaleString", nil), // Object.prototype cannot have a lazyBuiltins prototype
 		vm.revealOwn(object),
 		vm.addLegacyAccessors(object),
 		vm.capStringIterator(str),
 		vm.localizeNumbers("Number"),
 	}
 	for _, class := range [...]string{"Array", "Object", "String"} {
-		errs = append(errs, vm.hide(vm.builtin(class), guards[class]))
+		errs = append(errs, vm.hide(vm.builtin(class), builtinLimits[class]))
 	}
 	if vm.prog.UsesBigInt {
-		vm.rt.Get("BigInt") // a literal reaches its prototype without the name
+		vm.rt.Get("BigInt") // a literal reaches BigInt.prototype without the global
 	}
 	if vm.prog.UsesRegex {
 		vm.useRegExp()

@@ -6,13 +6,12 @@ import (
 	"sync"
 )
 
-// heapReader reads the size of the heap without stopping the world, which
-// takes about 7 us.
+// heapReader reads the size of the heap without stopping the world. A reading takes about 7 us.
 type heapReader struct {
 	samples [3]metrics.Sample
-	objects uint64 // bytes in objects, dead ones included that are not swept yet
-	goal    uint64 // up to which the heap grows before it is collected
-	live    uint64 // bytes that the last collection has left
+	objects uint64 // bytes in objects, including dead ones not yet swept
+	goal    uint64 // heap size that the next collection targets
+	live    uint64 // live bytes after the last collection
 }
 
 // heapSize is a reading of the heap.
@@ -43,32 +42,30 @@ func (h *heapReader) read() {
 	h.live = h.samples[2].Value.Uint64()
 }
 
-// baseline returns the size from which the growth of a call counts. The heap
-// of a process that is doing nothing unusual swings between what is live and
-// the collector's goal, so growth counts from the top of that swing: counted
-// from the present size, a large heap would blame a script for other people's
-// garbage. Where the goal says little because the collector is switched off or
-// led by a memory limit, four times the live heap stands in for it.
+// baseline returns the heap size from which a call's growth is measured. The heap normally oscillates between the live
+// size and the GC goal, so growth counts from the goal: measured from the current size, a large heap would charge
+// unrelated garbage to the script. If the goal is meaningless because the GC is off or driven by a memory limit, four
+// times the live heap is used instead.
 func (h *heapReader) baseline() uint64 {
 	return max(h.objects, min(h.goal, 4*h.live+64<<20))
 }
 
-// collector collects the garbage of scripts that were interrupted. Until then it
-// would count as normal, and the next such script would be allowed that much more.
+// collector collects the garbage of interrupted scripts. That garbage would otherwise raise the baseline, and the next
+// runaway script could allocate that much more.
 type collector struct {
 	mu   sync.Mutex // held while collecting
 	heap heapReader
 	left uint64 // bytes that were live after the last collection here
 }
 
-// collect waits for a collection if the heap has grown by more than it does by
-// itself and much. Thus a caller who sends one such script after the other is
-// held up, and nobody else is. It reports whether there was one.
+// collect runs a garbage collection if the heap exceeds twice its last live size by more than much, and reports whether
+// it did. Only the caller blocks, which slows a client that triggers runaway scripts repeatedly without delaying
+// others.
 func (c *collector) collect(much uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.heap.read(); c.heap.objects <= 2*c.left+much {
-		return false // or one that was waited for has done it
+		return false // possibly collected while waiting for mu
 	}
 	runtime.GC()
 	c.heap.read()

@@ -14,20 +14,18 @@ const (
 	maxLine  = 16 << 10 // bytes of a console line
 	maxDepth = 4        // of objects printed
 	maxItems = 100      // of each array, object, Map and Set
-	maxText  = 4 << 10  // bytes of a string inside of something
+	maxText  = 4 << 10  // bytes of a nested string
 	maxBytes = 50       // of a Buffer
 )
 
-// Inspected is a [goja.DynamicObject] that is printed as the value that its method
-// returns, behind the name of its class.
+// Inspected is a [goja.DynamicObject] that is printed as its class name followed by the result of Inspect.
 type Inspected interface{ Inspect() goja.Value }
 
-// Inspect writes a value so that a person can read it, much as Node's console
-// does: objects with their properties, down to a depth of 4 and at most 100 of
-// each, errors with their stack. It never fails.
+// Inspect formats a value for display, much like Node's console. Objects are shown to a depth of 4 with at most 100
+// properties each, and errors with their stack. It never fails.
 func (vm *VM) Inspect(v goja.Value) string { return vm.InspectDepth(v, maxDepth) }
 
-// InspectDepth is Inspect down to another depth, of at most 100.
+// InspectDepth is like Inspect with the given depth, capped at 100.
 func (vm *VM) InspectDepth(v goja.Value, depth int) string {
 	in := inspector{vm: vm, depth: min(max(depth, 0), 100)}
 	in.value(v, 0)
@@ -41,7 +39,7 @@ func truncate(s string, n int) string {
 	return strings.ToValidUTF8(s[:n], "") + "… (truncated)"
 }
 
-// What goja exports objects of some classes as, which it does not tell otherwise.
+// The export types of classes that goja does not otherwise identify.
 var (
 	mapType = reflect.TypeFor[[][2]any]()
 	setType = reflect.TypeFor[[]any]() // and arrays
@@ -80,7 +78,7 @@ func (in *inspector) value(v goja.Value, depth int) {
 	}
 }
 
-// quote quotes a string in a structure.
+// quote quotes a nested string.
 func quote(s string) string {
 	if strings.ContainsAny(s, "'\n\r\t\\") {
 		return strconv.Quote(s)
@@ -174,7 +172,7 @@ func (in *inspector) error(o *goja.Object, depth int) {
 		in.WriteByte(' ')
 		in.properties(o, keys, depth)
 	}
-	for _, name := range [...]string{"cause", "errors"} { // the latter of an AggregateError
+	for _, name := range [...]string{"cause", "errors"} { // errors belongs to AggregateError
 		if v := o.Get(name); v != nil && !goja.IsUndefined(v) && depth < in.depth {
 			in.WriteString("\n[" + name + "]: ")
 			in.value(v, depth+1)
@@ -182,7 +180,7 @@ func (in *inspector) error(o *goja.Object, depth int) {
 	}
 }
 
-// extra is the properties of an error that it has of its own.
+// extra returns the keys of an error's nonstandard own properties.
 func extra(o *goja.Object) []string {
 	return slices.DeleteFunc(o.Keys(), func(key string) bool {
 		return slices.Contains([]string{"stack", "message", "name", "cause", "errors"}, key)
@@ -225,7 +223,7 @@ func (in *inspector) list(open, end string, depth int, n int64, item func(int64)
 	in.WriteString(" " + end)
 }
 
-// className is the name of the class of an object; "" if that says nothing.
+// className returns the name of o's constructor, or "" if it has none or it is Object.
 func className(o *goja.Object) string {
 	if ctor, _ := o.Get("constructor").(*goja.Object); ctor != nil {
 		if name := ctor.Get("name"); name != nil && name.String() != "Object" {

@@ -32,7 +32,7 @@ func (vm *VM) NewInstance(data goja.DynamicObject, proto *goja.Object) *goja.Obj
 	return i.proxy
 }
 
-// InstanceData returns the data that NewInstance was given for obj, or nil.
+// InstanceData returns the data passed to NewInstance for obj, or nil.
 func InstanceData(obj *goja.Object) goja.DynamicObject {
 	p, ok := proxyOf(obj)
 	if !ok || p.Target() == nil || p.Target().ExportType() != reflect.TypeFor[*instance]() {
@@ -49,7 +49,7 @@ func (vm *VM) reflect(name string, args ...goja.Value) goja.Value {
 }
 
 func newInstanceTraps(vm *VM) any {
-	// first is where the lookup of a property begins.
+	// first returns the object at which a property lookup begins.
 	first := func(target *goja.Object) *goja.Object {
 		if own := instanceOf(target).own; own != nil {
 			return own
@@ -89,7 +89,7 @@ func newInstanceTraps(vm *VM) any {
 			return goja.PropertyDescriptor{
 				Value: d.Get("value"), Getter: d.Get("get"), Setter: d.Get("set"),
 				Writable: flagOf(d.Get("writable")), Enumerable: flagOf(d.Get("enumerable")),
-				Configurable: goja.FLAG_TRUE, // a proxy may report nothing else for a property that its target lacks
+				Configurable: goja.FLAG_TRUE, // a proxy invariant for properties that the target lacks
 			}
 		},
 	}

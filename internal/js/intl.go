@@ -16,7 +16,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// localeData is intl.txt: what Intl knows, by locale and key.
+// localeData is the parsed intl.txt: the data for Intl, by locale and key.
 type localeData struct {
 	locales []string
 	values  map[string]string // by locale, space, key
@@ -64,7 +64,7 @@ func newIntl(vm *VM) goja.Value {
 	return vm.scripted("intl.js", host)
 }
 
-// localZone returns the name of the time zone that dates are in by default.
+// localZone returns the name of the default time zone.
 var localZone = sync.OnceValue(func() string {
 	name := time.Local.String()
 	if name == "Local" {
@@ -77,7 +77,7 @@ var localZone = sync.OnceValue(func() string {
 	return name
 })
 
-// timeFields returns what a clock and a calendar in a time zone show.
+// timeFields returns the calendar and clock fields of a time value in a time zone.
 func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
 	name := call.Argument(1).String()
 	zone, err := loadZone(name)
@@ -90,7 +90,7 @@ func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
 		t.Nanosecond()/int(time.Millisecond), offset/60, abbreviation)
 }
 
-// zones are the time zones that were asked for, which are a few hundred at most.
+// zones caches the loaded time zones, of which there are a few hundred at most.
 var zones sync.Map //nolint:gochecknoglobals // a cache
 
 func loadZone(name string) (*time.Location, error) {
@@ -113,7 +113,7 @@ func loadZone(name string) (*time.Location, error) {
 	return zone, err
 }
 
-// plural returns which form of a word goes with a number.
+// plural returns the CLDR plural category of a number.
 func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 	rules := plural.Cardinal
 	if call.Argument(1).String() == "ordinal" {
@@ -129,7 +129,7 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 	return vm.rt.ToValue([...]string{plural.Other: "other", plural.Zero: "zero", plural.One: "one", plural.Two: "two", plural.Few: "few", plural.Many: "many"}[form])
 }
 
-// withoutMarks returns a text without accents and the like.
+// withoutMarks removes accents and other nonspacing marks from s.
 func withoutMarks(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.Is(unicode.Mn, r) {
@@ -139,7 +139,7 @@ func withoutMarks(s string) string {
 	}, norm.NFD.String(s))
 }
 
-// collator returns a function that compares texts as a language sorts them.
+// collator returns a function that compares strings in a locale's collation order.
 func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 	var options []collate.Option
 	switch call.Argument(1).String() {

@@ -10,14 +10,14 @@ import (
 	"github.com/dop251/goja"
 )
 
-// maxJSONDepth is how deep arrays and objects may nest in a JSON text. goja
-// itself has no limit but the Go stack, whose end is that of the process.
+// maxJSONDepth is the maximum nesting depth of JSON. goja's only limit is the Go stack, whose overflow crashes the
+// process.
 const maxJSONDepth = 10000
 
 // SyntaxError is an error that Throw turns into a JavaScript SyntaxError.
 type SyntaxError struct {
 	Message string
-	Offset  int // into the text, in bytes
+	Offset  int // byte offset in the input
 }
 
 // Error returns the message.
@@ -30,12 +30,13 @@ func (vm *VM) ParseJSON(data []byte) (goja.Value, error) {
 	return vm.parseData(data, lazySize, true)
 }
 
-// ParseBody is ParseJSON for data that never changes again. Large lazy values refer to it instead of a copy.
+// ParseBody is like ParseJSON for data that is never modified afterwards. Large lazy values reference it instead of
+// copying it.
 func (vm *VM) ParseBody(data []byte) (goja.Value, error) {
 	return vm.parseData(data, lazySize, false)
 }
 
-// parseData is ParseJSON with the size from which arrays and objects are lazy.
+// parseData implements ParseJSON. Arrays and objects of at least lazyFrom bytes are lazy.
 func (vm *VM) parseData(data []byte, lazyFrom int, borrowed bool) (v goja.Value, err error) {
 	p := jsonParser{vm: vm, keepDigits: true}
 	p.text = unsafe.String(unsafe.SliceData(data), len(data)) // strings and lazy values copy what they need
@@ -80,7 +81,7 @@ type jsonParser struct {
 	pos        int
 	depth      int
 	keepDigits bool
-	half       bool  // a string had half of a surrogate pair
+	half       bool  // a string contained a lone surrogate
 	items      []any // elements of the arrays that are being parsed, innermost last
 }
 
@@ -133,8 +134,8 @@ func (p *jsonParser) value() goja.Value {
 	return p.ordinary()
 }
 
-// member parses the value of a property. Scripts that copy properties make the value
-// of __proto__ a prototype, which a proxy must not become: see checkPrototype.
+// member parses the value of a property. The value of __proto__ is never lazy: a script that copies properties would
+// set it as a prototype, which must not be a proxy. See checkPrototype.
 func (p *jsonParser) member(key string) goja.Value {
 	if key == "__proto__" {
 		return p.ordinary()
@@ -191,7 +192,7 @@ func (p *jsonParser) descend() {
 	}
 }
 
-// enter parses an opening bracket, and reports whether something comes before the closing one.
+// enter parses an opening bracket, and reports whether the array or object is non-empty.
 func (p *jsonParser) enter(closing byte) bool {
 	p.descend()
 	if p.space(); p.peek() != closing {
@@ -228,7 +229,7 @@ func (p *jsonParser) expectKey() {
 	}
 }
 
-// colon parses what stands between a key and its value.
+// colon parses the separator between a key and its value.
 func (p *jsonParser) colon() {
 	if p.space(); p.peek() != ':' {
 		p.fail("after object key")

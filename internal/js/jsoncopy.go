@@ -1,7 +1,7 @@
 package js
 
-// The writer copies the text of what a script has not touched. The output is the same,
-// byte for byte, as if the values had been built and written.
+// The writer copies the source text of values that a script has not accessed. The output is byte for byte the same as
+// if they had been built and serialized.
 
 // canCopy reports whether the writer's options and the prototypes leave values as they are.
 func (w *jsonWriter) canCopy() bool {
@@ -13,7 +13,7 @@ func (w *jsonWriter) canCopy() bool {
 	return w.plainProtos
 }
 
-// untouched writes a lazy value that no script has looked into, and reports whether it is one.
+// untouched writes n if no script has accessed it and it can be copied, and reports whether it did.
 func (w *jsonWriter) untouched(n *lazyJSON) bool {
 	if w.plainProtos = false; n.filled || n.values != nil || !w.canCopy() || w.vm.inherits(n.target, "toJSON") {
 		return false
@@ -56,8 +56,8 @@ func (w *jsonWriter) lazyMembers(n *lazyJSON) {
 	w.buf = append(w.buf, '}')
 }
 
-// copyEntry writes an entry if it is still text. A toJSON method or a getter may have
-// changed n, or the prototypes, since the last entry.
+// copyEntry writes an entry if it is still unparsed. A toJSON method or a getter may have changed n, or the prototypes,
+// since the last entry.
 func (w *jsonWriter) copyEntry(n *lazyJSON, i int) bool {
 	if i >= len(n.values) || n.values[i] != nil || !w.canCopy() {
 		return false
@@ -82,7 +82,7 @@ func (w *jsonWriter) copy(n *lazyJSON, pos int) {
 	w.copyValue(&p, n.span.quirks)
 }
 
-// copyValue writes the value at which p stands, and passes over it. It has at most the given quirks.
+// copyValue writes the value at p's position and advances past it. The value has at most the given quirks.
 func (w *jsonWriter) copyValue(p *jsonParser, quirks jsonQuirks) {
 	w.vm.checkpoint()
 	c := p.peek()
@@ -128,10 +128,10 @@ func (w *jsonWriter) copyObject(p *jsonParser, quirks jsonQuirks) {
 	p.pos, w.members = end, w.members[:first]
 }
 
-// copyTokens writes the text up to end token by token, in the spelling of JSON.stringify.
+// copyTokens writes the input up to end token by token, normalized as JSON.stringify would write it.
 func (w *jsonWriter) copyTokens(p *jsonParser, end int, quirks jsonQuirks) {
 	numbers := quirks&quirkNumbers != 0 && !w.literals
-	text, from := p.text, p.pos // from is where the text begins that is not written yet
+	text, from := p.text, p.pos // from is the start of the unwritten input
 	for i := from; i < end && (numbers || quirks&quirkSpelling != 0); {
 		switch c := text[i]; {
 		case c <= ' ':

@@ -9,23 +9,21 @@ import (
 	"github.com/dop251/goja"
 )
 
-// digitTable remembers the literals of parsed numbers that JavaScript would write
-// differently, such as 64-bit ids.
+// digitTable remembers the literals of parsed numbers that JavaScript would format differently, such as 64-bit IDs.
 //
-// A table by value would confuse ids that round to the same float64, and take a computed
-// number for a parsed one. So this one goes by identity. A number in a goja.Value is a Go
-// interface that points to an immutable box. Assignment, spread and calls copy the pointer,
-// while arithmetic makes a new box. A box that is in the table can therefore only be that
-// very number. If goja unpacks a number and boxes it again, the literal is lost, but is
-// never given to another number.
+// A table keyed by value would confuse IDs that round to the same float64, and mistake a computed number for a parsed
+// one, so this one is keyed by identity. A number in a goja.Value is a Go interface that points to an immutable box.
+// Assignment, spread and calls copy the pointer, while arithmetic allocates a new box, so a box in the table is always
+// the parsed number. If goja unboxes and reboxes a number, the literal is lost, but it is never attributed to another
+// number.
 type digitTable struct {
 	byBox map[uintptr]digitEntry
-	most  int                // entries that byBox has had at a time
+	most  int                // peak size of byBox
 	cycle weak.Pointer[*int] // is nil after a garbage collection
 }
 
 type digitEntry struct {
-	box     weak.Pointer[byte] // tells the box from a later one at the same address
+	box     weak.Pointer[byte] // distinguishes the box from a later one at the same address
 	literal string
 }
 
@@ -34,7 +32,7 @@ func boxOf(v goja.Value) *byte {
 	return (*[2]*byte)(unsafe.Pointer(&v))[1]
 }
 
-// remember returns the number v in a box of its own, which stands for the literal.
+// remember returns the number v in a new box, which it associates with literal.
 func (t *digitTable) remember(v goja.Value, literal string) goja.Value {
 	t.sweep()
 	if t.byBox == nil {
@@ -48,7 +46,7 @@ func (t *digitTable) remember(v goja.Value, literal string) goja.Value {
 	return v
 }
 
-// literal returns what a number was parsed from, or "".
+// literal returns the literal that v was parsed from, or "".
 func (t *digitTable) literal(v goja.Value) string {
 	if len(t.byBox) == 0 {
 		return ""

@@ -16,7 +16,7 @@ func NewJSONTestVM(t *testing.T, globals ...Global) func() (vm *VM, done func())
 		if err != nil {
 			t.Fatal(err)
 		}
-		return vm, func() { e.giveUp(vm) }
+		return vm, func() { e.discard(vm) }
 	}
 }
 

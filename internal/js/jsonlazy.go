@@ -7,12 +7,12 @@ import (
 	"github.com/dop251/goja"
 )
 
-// lazyJSON is a large array or object whose elements or members are built when a script
-// asks for them, and are copied from the text to the output if it never does.
+// lazyJSON is a large array or object whose elements or members are built on first access. Those that a script never
+// accesses are copied from the input to the output.
 //
-// Scripts see a proxy whose target is empty. Its traps (jsontraps.go) read, assign, add
-// and delete single entries here. Any other operation fills the target and removes the
-// traps, which leaves a proxy that behaves as an ordinary array or object.
+// Scripts see a proxy whose target is empty. Its traps (jsontraps.go) read, assign, add and delete single entries here.
+// Any other operation fills the target and removes the traps, which leaves a proxy that behaves as an ordinary array or
+// object.
 type lazyJSON struct {
 	vm     *VM
 	src    jsonSource
@@ -23,10 +23,10 @@ type lazyJSON struct {
 	traps  goja.ProxyTrapConfig
 
 	// Set by open. An entry is an element or a member.
-	values   []goja.Value     // by entry: nil while it is only text, or absent
-	elements []uint32         // where those of the text are
-	members  []jsonMember     // those of the text in the order of properties, then added ones
-	places   map[string]int32 // of the members, if there are many
+	values   []goja.Value     // by entry: nil while unparsed, absent if deleted
+	elements []uint32         // positions of the input's elements
+	members  []jsonMember     // the input's members in property order, then added ones
+	places   map[string]int32 // index of members by key, if there are many
 	unsorted bool             // an array index was added to the members
 	dropped  int              // bytes of text whose entries were replaced or deleted
 	filled   bool
@@ -55,7 +55,7 @@ func (n *lazyJSON) parserAt(pos int) jsonParser {
 	return jsonParser{jsonSource: n.src, vm: n.vm, pos: pos, keepDigits: true}
 }
 
-// open finds the entries in the text, once.
+// open locates the entries in the input, once.
 func (n *lazyJSON) open() {
 	if n.values != nil {
 		return
@@ -80,7 +80,6 @@ func (n *lazyJSON) open() {
 	})
 }
 
-// index makes the map of the members.
 func (n *lazyJSON) index() {
 	n.places = make(map[string]int32, len(n.members))
 	for i, m := range n.members {
@@ -115,7 +114,7 @@ func (n *lazyJSON) find(key string) int {
 	return -1
 }
 
-// position returns where the text of an entry is, 0 if the script has added it.
+// position returns the offset of an entry in the input, or 0 if the script added it.
 func (n *lazyJSON) position(i int) int {
 	switch {
 	case !n.array:
@@ -140,7 +139,7 @@ func (n *lazyJSON) value(i int) goja.Value {
 	return n.values[i]
 }
 
-// replace gives an entry another value, which may be absent.
+// replace sets the value of an entry. v may be absent.
 func (n *lazyJSON) replace(i int, v goja.Value) {
 	n.drop(i)
 	n.values[i] = v
@@ -162,7 +161,7 @@ func (n *lazyJSON) drop(i int) {
 	}
 }
 
-// release lets go of the text once most of it is no longer needed.
+// release drops the input once most of it is no longer needed.
 func (n *lazyJSON) release() {
 	if n.dropped > n.span.size/4*3 {
 		n.fill()
@@ -197,7 +196,7 @@ func (n *lazyJSON) truncate(length int) {
 	n.release()
 }
 
-// order returns the members that an object has, in the order of its properties.
+// order returns the indexes of an object's remaining members, in property order.
 func (n *lazyJSON) order() []int32 {
 	list := make([]int32, 0, len(n.values))
 	var named []int32

@@ -41,8 +41,8 @@ func (p *jsonParser) number() goja.Value {
 	return v
 }
 
-// numberLiteral parses a number. A plain one has no exponent, at most exactDigits
-// digits, and is written by JavaScript as it stands.
+// numberLiteral parses a number. A plain one has no exponent and at most exactDigits digits, and JavaScript formats it
+// identically.
 func (p *jsonParser) numberLiteral() (literal string, plain bool) {
 	start := p.pos
 	if p.peek() == '-' {
@@ -107,7 +107,7 @@ func plainNumber(rt *goja.Runtime, literal string) goja.Value {
 }
 
 func parseFloat(literal string) float64 {
-	f, _ := strconv.ParseFloat(literal, 64) // its only error is that of Infinity
+	f, _ := strconv.ParseFloat(literal, 64) // the only error is overflow, which yields Infinity
 	return f
 }
 
@@ -128,8 +128,8 @@ func appendFloat(buf []byte, f float64) []byte {
 	return buf
 }
 
-// appendShortest writes a number as JSON.stringify does, unless that would
-// be another number than the literal: 1.50 becomes 1.5, but 9007199254740993 stays.
+// appendShortest writes a number as JSON.stringify does, unless that would change the literal's value: 1.50 becomes
+// 1.5, but 9007199254740993 is kept.
 func appendShortest(buf []byte, literal string) []byte {
 	f := parseFloat(literal)
 	shortest := appendFloat(buf, f)

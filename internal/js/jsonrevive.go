@@ -23,7 +23,7 @@ func (vm *VM) newJSONParse() goja.Value {
 	})
 }
 
-// revive hands a property to the reviver of JSON.parse, after all that is in it.
+// revive passes a property to the reviver of JSON.parse, after its descendants.
 func (vm *VM) revive(reviver goja.Callable, holder *goja.Object, key string) goja.Value {
 	vm.checkpoint()
 	v := orUndefined(vm.getWide(holder, key))
@@ -50,14 +50,14 @@ func (vm *VM) revive(reviver goja.Callable, holder *goja.Object, key string) goj
 	return orUndefined(must(reviver(holder, vm.fromWide(key), v)))
 }
 
-// deeper returns what takes jsonDepth back to what it is now, whatever happens.
+// deeper adds by to jsonDepth and returns a function, to be deferred, that restores it.
 func (vm *VM) deeper(by int) func() {
 	before := vm.jsonDepth
 	vm.jsonDepth += by
 	return func() { vm.jsonDepth = before }
 }
 
-// nest counts one more array or object inside of others.
+// nest increments jsonDepth, and throws at the limit.
 func (vm *VM) nest(what string) {
 	if vm.jsonDepth >= maxJSONDepth {
 		vm.Throw(&RangeError{what + ": nested too deep"})

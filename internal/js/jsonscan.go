@@ -8,13 +8,12 @@ import (
 )
 
 const (
-	// lazySize is from how many bytes on an array or object is lazy. Lazy values inside
-	// of it count as an eighth of that each, so the levels above a long list are ordinary.
+	// lazySize is the minimum size, in bytes, of a lazy array or object. Each nested lazy value counts as an eighth of
+	// that, so the levels above a long list are ordinary.
 	lazySize = 512
-	// maxFlatArray is how long an array of primitives may be and still be an ordinary one,
-	// which scripts iterate faster.
+	// maxFlatArray is the maximum length at which an array of primitives stays ordinary, which scripts iterate faster.
 	maxFlatArray = 250_000
-	// maxCheckedKeys is in how large an object the scanner looks for duplicate keys.
+	// maxCheckedKeys is the size of the largest object that the scanner checks for duplicate keys.
 	maxCheckedKeys = 128
 )
 
@@ -24,12 +23,12 @@ type jsonQuirks uint8
 const (
 	quirkSpelling jsonQuirks = 1 << iota // white space, needless escapes, invalid UTF-8
 	quirkNumbers                         // literals that are not plain
-	quirkKeys                            // duplicate keys, or keys that objects put in another order
+	quirkKeys                            // duplicate keys, or keys not in property order
 )
 
-// jsonScanner validates JSON without building anything, and notes its large arrays and
-// objects. Its methods take the position of something and return the position after it,
-// which keeps it in a register. They leave what is rare, and all errors, to the parser.
+// jsonScanner validates JSON without building values, and records its large arrays and objects. Its methods take a
+// start position and return the end position, which keeps it in a register. They leave rare cases and all errors to the
+// parser.
 type jsonScanner struct {
 	jsonParser
 	lazyFrom int
@@ -56,7 +55,7 @@ func byteAt(text string, i int) byte {
 	return 0
 }
 
-// token passes over white space, and returns the byte after it and where that is.
+// token skips white space, and returns the next byte and its position.
 func (s *jsonScanner) token(i int) (c byte, at int) {
 	for ; i < len(s.text); i++ {
 		if c = s.text[i]; !isJSONSpace(c) {
@@ -67,7 +66,7 @@ func (s *jsonScanner) token(i int) (c byte, at int) {
 	return 0, i
 }
 
-// scan passes over a value, and white space before it.
+// scan skips a value and any white space before it.
 func (s *jsonScanner) scan(i int) int {
 	c, i := s.token(i)
 	text := s.text
@@ -111,7 +110,7 @@ func (s *jsonScanner) scanContainer(start int) (end int) {
 		return end
 	}
 	s.spans = append(s.spans, span)
-	if !span.eager { // else what contains it is made lazy in its place
+	if !span.eager { // otherwise its container becomes lazy instead
 		s.deferred = deferred + span.size - s.lazyFrom/8
 	}
 	return end
@@ -180,7 +179,7 @@ func (s *jsonScanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	s.pos = i
 	s.expectKey()
 	key, _ = s.str()
-	// The traps of a proxy get keys as UTF-8, in which these cannot be told apart.
+	// Proxy traps receive keys as UTF-8, in which lone surrogates and U+FFFD are indistinguishable.
 	if hasHalf(key) || strings.ContainsRune(key, utf8.RuneError) {
 		object.eager = true
 	}

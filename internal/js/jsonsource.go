@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// jsonSpan is a large array or object in a valid text.
+// jsonSpan locates a large array or object in valid JSON.
 type jsonSpan struct {
 	start  int // in the original text
 	size   int
 	count  int // of elements or members
 	quirks jsonQuirks
-	eager  bool // it is not to be lazy
+	eager  bool // must not be lazy
 }
 
 // jsonSource is JSON input, or a part of it, with its spans. With them, finding the end
@@ -24,7 +24,7 @@ type jsonSource struct {
 	spans    []jsonSpan // by start
 	base     int        // where text starts in the original text
 	borrowed bool       // text may change once ParseJSON has returned
-	free     bool       // building values of it is exempt from the CPU limit
+	free     bool       // parsing it is exempt from the CPU limit
 }
 
 // spansFrom returns the index of the first span at or after a position in text.
@@ -40,9 +40,8 @@ func (s *jsonSource) spanAt(pos int) *jsonSpan {
 	return nil
 }
 
-// part returns a source for the value at a position. That of a small part is a copy, so
-// that no value retains more than four times its text. Each copy of a byte is into a
-// text of less than a quarter the size, so there are few.
+// part returns a source for the value at pos. A small part is copied, so that no value retains more than four times its
+// own size. Each copy is less than a quarter of its source, so a byte is copied only a few times.
 func (s *jsonSource) part(pos, size int) jsonSource {
 	if !s.borrowed && size >= len(s.text)/4 {
 		return *s
@@ -89,7 +88,7 @@ func (s *jsonSource) valueEnd(pos int) int {
 }
 
 type jsonMember struct {
-	key string // in the form that fromWide takes; may be a slice of the text
+	key string // WTF-8; may be a slice of the input
 	pos uint32 // of the value
 }
 
@@ -105,11 +104,11 @@ func (p *jsonParser) members(list []jsonMember) []jsonMember {
 	return list
 }
 
-// fewMembers is up to how many members a linear search beats a map.
+// fewMembers is the largest member count at which a linear search beats a map.
 const fewMembers = 24
 
-// asProperties rearranges members in place as an object has them: a duplicate key has its
-// first place and its last value, and array indexes come first, in ascending order.
+// asProperties rearranges members in place into property order: a duplicate key keeps its first position and its last
+// value, and array indexes come first, in ascending order.
 func asProperties(members []jsonMember) []jsonMember {
 	var places map[string]int32
 	if len(members) > fewMembers {
@@ -136,7 +135,7 @@ func asProperties(members []jsonMember) []jsonMember {
 	return append(list, named...)
 }
 
-// findMember returns the place of the last member with a key, or -1. places may be nil.
+// findMember returns the index of the last member with key, or -1. places may be nil.
 func findMember(list []jsonMember, places map[string]int32, key string) int {
 	if places != nil {
 		if i, ok := places[key]; ok {
@@ -152,7 +151,7 @@ func findMember(list []jsonMember, places map[string]int32, key string) int {
 	return -1
 }
 
-// arrayIndex returns the array index that a key is, or -1.
+// arrayIndex parses key as an array index, or returns -1.
 func arrayIndex(key string) int64 {
 	if key == "" || len(key) > len("4294967294") || key[0] == '0' && len(key) > 1 {
 		return -1

@@ -8,11 +8,11 @@ type jsonState struct {
 	arrayPrototype  *goja.Object
 	recent          [128]recentValue // by a hash of the literal
 	digits          digitTable
-	found           *lazyJSON // how a proxy hands its value to lazyOf
+	found           *lazyJSON // passes a proxy's value to lazyOf
 	reflector       *reflector
-	prepared        bool // reflector is set, if it can be
+	prepared        bool // reflector has been initialized, possibly to nil
 
-	stretch int64 // the stretch of computing for which granted counts
+	stretch int64 // the slot's stretch to which granted applies
 	granted int64 // bytes; see grantJSON
 }
 
@@ -29,7 +29,7 @@ func (vm *VM) jsonState() *jsonState {
 	return vm.json
 }
 
-// recentFor returns the one entry that may have the value of a literal.
+// recentFor returns the cache slot for a literal.
 func (s *jsonState) recentFor(literal string) *recentValue {
 	return &s.recent[shortHash(literal)%uint32(len(s.recent))]
 }
@@ -43,8 +43,8 @@ func shortHash(s string) uint32 {
 	return h ^ h>>16
 }
 
-// freeBodies is how many bodies of the largest size a script may have parsed or written
-// between two waits before that counts as its own computing.
+// freeBodies is the number of maximum-size bodies that a script may parse or serialize between two waits before that
+// time is charged to its CPU limit.
 const freeBodies = 8
 
 // grantJSON reports whether parsing or writing size bytes is exempt from the CPU limit. The
@@ -61,7 +61,7 @@ func (vm *VM) grantJSON(size int) bool {
 	return s.granted/freeBodies <= max(vm.limits.Body, DefaultBody)
 }
 
-// jsonWork calls fn, as Work if it is free.
+// jsonWork calls fn, through Work if free is set.
 func (vm *VM) jsonWork(free bool, fn func()) {
 	if free {
 		vm.Work(minWork, fn)
@@ -70,7 +70,7 @@ func (vm *VM) jsonWork(free bool, fn func()) {
 	}
 }
 
-// setWorking begins or ends Work where that does not coincide with a function call.
+// setWorking enters or leaves the state of Work, for regions that are not a single function call.
 func (vm *VM) setWorking(working bool) {
 	if vm.slot.working != working && vm.slot.entered() {
 		vm.slot.leave()

@@ -9,7 +9,7 @@ import (
 	"github.com/dop251/goja"
 )
 
-// plainByte is true for the ASCII characters that stand in a JSON string unescaped.
+// plainByte is true for the ASCII characters that need no escaping in a JSON string.
 var plainByte = func() (table [256]bool) {
 	for c := ' '; c < utf8.RuneSelf; c++ {
 		table[c] = c != '"' && c != '\\'
@@ -17,7 +17,7 @@ var plainByte = func() (table [256]bool) {
 	return table
 }()
 
-// asciiEnd returns where the run of plain bytes at text[i] ends. It looks at eight at a time.
+// asciiEnd returns the end of the run of plain bytes at text[i]. It tests eight bytes at a time.
 func asciiEnd(text string, i int) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; i+8 <= len(text); i += 8 {
@@ -71,8 +71,7 @@ func (p *jsonParser) stringValue() goja.Value {
 	return recent.value
 }
 
-// str parses a string, in the form that fromWide takes. inText tells whether s is a
-// slice of the text.
+// str parses a string and returns it as WTF-8. inText reports whether s is a slice of the input.
 func (p *jsonParser) str() (s string, inText bool) {
 	start := p.pos + 1
 	if p.pos = plainEnd(p.text, start); p.peek() == '"' {
@@ -110,8 +109,8 @@ func (p *jsonParser) writeRune(b *strings.Builder, r rune) {
 	b.WriteRune(r)
 }
 
-// stringEnd returns the position after the quote that closes the string in which
-// text[i] is, or the length of the text. text[i] must not follow the backslash of an escape.
+// stringEnd returns the position after the closing quote of the string that contains text[i], or len(text). text[i]
+// must not follow the backslash of an escape.
 func stringEnd(text string, i int) int {
 	for ; i < len(text); i++ {
 		if plainByte[text[i]] {
@@ -127,7 +126,7 @@ func stringEnd(text string, i int) int {
 	return len(text)
 }
 
-// escape parses what follows a backslash. The result may be half of a surrogate pair.
+// escape parses what follows a backslash. The result may be a lone surrogate.
 func (p *jsonParser) escape() rune {
 	i := strings.IndexByte(`"\/bfnrtu`, p.peek())
 	if i < 0 {
@@ -174,7 +173,7 @@ const (
 	maxInternedLen = 32
 )
 
-// intern returns s as a string that does not refer to a larger text.
+// intern returns a copy of s that does not retain a larger string.
 func (vm *VM) intern(s string) string {
 	if t, ok := vm.interned[s]; ok {
 		return t
@@ -189,7 +188,7 @@ func (vm *VM) intern(s string) string {
 	return t
 }
 
-// quote writes a string in the form that fromWide takes. Halves of surrogate pairs are escaped.
+// quote writes a WTF-8 string as JSON. Lone surrogates are escaped.
 func (w *jsonWriter) quote(text string) {
 	w.buf = append(w.buf, '"')
 	start := 0
@@ -209,7 +208,7 @@ func (w *jsonWriter) quote(text string) {
 	w.buf = append(append(w.buf, text[start:]...), '"')
 }
 
-// char writes a character that must not stand in a string as it is.
+// char writes a character that must be escaped.
 func (w *jsonWriter) char(c rune) {
 	switch c {
 	case '"', '\\':
@@ -229,7 +228,7 @@ func (w *jsonWriter) char(c rune) {
 	}
 }
 
-// escape writes a UTF-16 unit by its number.
+// escape writes a UTF-16 code unit as a \u escape.
 func (w *jsonWriter) escape(c rune) {
 	const hex = "0123456789abcdef"
 	w.buf = append(w.buf, '\\', 'u', hex[c>>12&15], hex[c>>8&15], hex[c>>4&15], hex[c&15])

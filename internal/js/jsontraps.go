@@ -70,7 +70,7 @@ func (n *lazyJSON) set(target *goja.Object, key string, v, receiver goja.Value) 
 	return n.vm.reflector().set.call(target, n.vm.rt.ToValue(key), v, receiver).ToBoolean()
 }
 
-// assign makes an assignment and reports true, if that is possible without the target.
+// assign performs an assignment if it can without filling the target, and reports whether it did.
 func (n *lazyJSON) assign(key string, v goja.Value) bool {
 	if n.isLength(key) {
 		if !goja.IsNumber(v) {
@@ -164,7 +164,7 @@ func (vm *VM) reflector() *reflector {
 	return s.reflector
 }
 
-// inherits is the operator "in", for objects whose own properties do not matter.
+// inherits implements the "in" operator, for objects whose own properties do not matter.
 func (vm *VM) inherits(obj *goja.Object, key string) bool {
 	return vm.reflector().has.call(obj, vm.rt.ToValue(key)).ToBoolean()
 }
@@ -198,12 +198,12 @@ func (vm *VM) lazyOf(obj *goja.Object) (n *lazyJSON) {
 	return n
 }
 
-// IsLazy reports whether obj is an array or object from ParseJSON that goja takes for a
-// proxy. Host code must treat it as an ordinary one.
+// IsLazy reports whether obj is an array or object from ParseJSON that is implemented as a proxy. Host code must treat
+// it as an ordinary one.
 func IsLazy(obj *goja.Object) bool { return lazyTraps(obj) != nil }
 
-// ClassName is obj.ClassName, which also says Array of a lazy array. Host code that
-// looks for arrays must use it.
+// ClassName is like obj.ClassName, but also returns "Array" for a lazy array. Host code that tests for arrays must use
+// it.
 func ClassName(obj *goja.Object) string {
 	if p, ok := proxyOf(obj); ok && IsLazy(obj) {
 		obj = p.Target()

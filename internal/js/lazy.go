@@ -6,14 +6,14 @@ import (
 	"github.com/dop251/goja"
 )
 
-// lazyObject is an object whose properties are made when they are first read.
+// lazyObject is an object whose properties are created on first read.
 type lazyObject struct {
 	vm      *VM
 	exports []Export
 	made    map[string]goja.Value
 }
 
-// Lazy returns an object with a property for each export, made on first use.
+// Lazy returns an object with a property for each export, created on first use.
 func (vm *VM) Lazy(exports []Export) *goja.Object {
 	return vm.rt.NewDynamicObject(&lazyObject{vm: vm, exports: exports})
 }
@@ -76,8 +76,7 @@ func (o *lazyObject) declares(key string) bool {
 // hostModules is the key of the cache of host module objects in VM.Value.
 type hostModules struct{}
 
-// hostExport is what a bundle calls to get an export of a host module, or,
-// without a second argument, the module as an object.
+// hostExport is called by a bundle to get an export of a host module or, without a second argument, the module object.
 func (vm *VM) hostExport(call goja.FunctionCall) goja.Value {
 	name := call.Argument(0).String()
 	m := vm.engine.modules[name]

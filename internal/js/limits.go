@@ -7,11 +7,10 @@ import (
 
 // Limits bound a script. A zero field means its default.
 type Limits struct {
-	// CPU is how long a script may compute without waiting for anything; Go
-	// work that it waits for does not count, nor what VM.Work is for, nor the time in which
-	// others have the processors. It is measured in steps of 5 ms. The top level of a
-	// program may compute for a second even if this is less. One match of a regular expression
-	// may take at most 200 ms of real time, however large this is. Default: 100 ms.
+	// CPU is how long a script may run without waiting. It excludes Go work that the script waits for, time in VM.Work,
+	// and time during which the script is not scheduled. It is measured in steps of 5 ms. The top level of a program
+	// always gets at least one second. One regular expression match may take at most 200 ms of wall time, regardless of
+	// this limit. Default: 100 ms.
 	CPU time.Duration
 	// Timeout is how long one call may take, waiting included; see [VM.Progress]. Default: 30 s.
 	Timeout time.Duration
@@ -21,10 +20,9 @@ type Limits struct {
 	// VMs is how many virtual machines one route may borrow from a pool at a time. All routes together
 	// share four times as many; see [Pool.GetFor]. Default: 1024.
 	VMs int
-	// Body is how much of a body a script may hold, in bytes. It is not
-	// applied here but by host modules. Default: 10 MiB.
+	// Body is the most bytes of a body that a script may buffer. Host modules enforce it. Default: 10 MiB.
 	Body int64
-	// Stack is the greatest depth of calls. Default: 1000.
+	// Stack is the maximum call depth. Default: 1000.
 	Stack int
 }
 

@@ -9,17 +9,17 @@ import (
 	"github.com/dop251/goja"
 )
 
-// loop is what a call waits for: completions of Go work, and timers. It has no
-// goroutine; it runs inside Start, Resume and Wait of the call.
+// loop is the event loop of a call: completions of Go work, and timers. It has no goroutine; it runs inside Start,
+// Resume and Wait.
 type loop struct {
 	mu    sync.Mutex
 	queue []completion  // settled, to be run
 	epoch uint64        // completions of other epochs are dropped
-	wake  chan struct{} // cap 1: queue is no longer empty; made on first use
+	wake  chan struct{} // capacity 1; signals a non-empty queue; created on first use
 
 	// The rest belongs to the VM's goroutine.
 	batch    []completion // taken from queue
-	head     int          // of which so many have run
+	head     int          // index of the next one in batch
 	pending  int          // reserved and not run yet
 	reserved bool         // whether this call has reserved any
 	timers   timers
@@ -106,11 +106,11 @@ func (l *loop) wait(ctx context.Context) {
 	}
 }
 
-// reset forgets everything at the end of a call.
+// reset drops all timers and completions at the end of a call.
 func (l *loop) reset() {
 	l.timers.reset()
 	if !l.reserved {
-		return // nothing can be on its way
+		return // no completion can be in flight
 	}
 	l.mu.Lock()
 	l.epoch++
@@ -125,9 +125,8 @@ func (l *loop) reset() {
 	l.batch, l.head, l.pending, l.reserved = l.batch[:0], 0, 0, false
 }
 
-// WaitUntil is [Run.Wait] for callers that have something to do before the run
-// has settled: it also returns when the run waits and enough returns true. It
-// tells whether the run has settled.
+// WaitUntil is like [Run.Wait], but also returns when the run is about to block and enough returns true. It reports
+// whether the run has settled.
 func (r *Run) WaitUntil(enough func() bool) bool {
 	for !r.Resume() {
 		if enough() {
@@ -139,10 +138,9 @@ func (r *Run) WaitUntil(enough func() bool) bool {
 	return true
 }
 
-// Await runs the script until the promise v has settled, as a part of the call
-// and within its limits, and returns what it has settled with; what is no
-// promise is returned as it is. It is for the time between Wait and End. A
-// promise that is rejected fails only this Await.
+// Await runs the script until the promise v settles, as part of the call and under its limits, and returns the result.
+// A value that is not a promise is returned unchanged. Call Await between Wait and End. A rejection fails only this
+// Await.
 func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -156,7 +154,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	if vm.dead {
 		return nil, errors.New("js: the VM has been interrupted and cannot run any more")
 	}
-	if r.err != nil && !r.err.touched { // what End would have told
+	if r.err != nil && !r.err.touched { // End would otherwise have reported it
 		vm.engine.failed(r.hook, r.err.Kind)
 	}
 	r.promise, r.value, r.err, r.done = p, nil, nil, false

@@ -12,12 +12,11 @@ import (
 )
 
 const (
-	// matchLimit is how long one match may take, in real time and whatever the CPU limit of the script. It applies
-	// to the whole process: goja compiles with regexp2's package-level defaults.
+	// matchLimit is the maximum wall time of one match, regardless of the script's CPU limit. It applies to the whole
+	// process: goja compiles with regexp2's package-level defaults.
 	matchLimit = 2 * DefaultCPU
-	// matchPeriod is the granularity of the regular expressions' clock, by which
-	// a match may take longer. It runs only while an expression is matching, and
-	// for a second longer.
+	// matchPeriod is the resolution of regexp2's clock, by which a match may overrun. The clock runs only during a
+	// match and for a second afterwards.
 	matchPeriod = 20 * time.Millisecond
 	// matchStack is the size of the backtracking stack of one match, in machine words. A repeated group needs
 	// several for each repetition, so regexp2's default is exhausted by a valid input of some 20 KB.
@@ -25,7 +24,7 @@ const (
 )
 
 func init() {
-	// Before anything can have been compiled.
+	// These must be set before any pattern is compiled.
 	regexp2.SetTimeoutCheckPeriod(matchPeriod)
 	regexp2.DefaultMatchTimeout = matchLimit
 	regexp2.DefaultOptimizationOptions.MaxBacktrackingStackSize = matchStack
@@ -89,7 +88,7 @@ func tryMatch(exec func(goja.FunctionCall) goja.Value, call goja.FunctionCall) (
 // rejects reports whether Go's engine, which takes linear time, finds no match in text; see [regex.Linear].
 func (vm *VM) rejects(m *regexMatcher, re *goja.Object, text goja.Value) bool {
 	s, ok := text.(goja.String)
-	// A search that continues would read the whole text again.
+	// A search from a nonzero lastIndex would rescan the whole string.
 	if m.linear == nil || !ok || !re.Get("lastIndex").StrictEquals(vm.rt.ToValue(0)) {
 		return false
 	}
@@ -103,7 +102,7 @@ type textReader struct {
 	text             goja.String
 	at               int
 	unicode          bool
-	foldsDifferently bool // it has read a character that Go always takes for a variant of an ASCII letter
+	foldsDifferently bool // saw a character that Go always case-folds to an ASCII letter
 }
 
 func (r *textReader) ReadRune() (c rune, size int, err error) {

@@ -11,12 +11,10 @@ import (
 	"go.uber.org/zap"
 )
 
-// loadCPU is how long the top level of a program may compute, even if its hooks may
-// only for less: large libraries build tables when they are loaded.
+// loadCPU is the minimum CPU limit for the top level of a program: large libraries build tables when they load.
 const loadCPU = time.Second
 
-// newVM makes a VM and runs the top level of its modules under the limits. If
-// that fails the error says how, and the VM is given up.
+// newVM creates a VM and runs the top level of its modules under the limits. On failure, the VM is discarded.
 func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Logger) (*VM, error) {
 	if log == nil {
 		log = zap.NewNop()
@@ -27,14 +25,14 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 	e.dog.add(&vm.slot)
 	vm.slot.cpu = max(lim.CPU, loadCPU)
 	if err := vm.load(ctx); err != nil {
-		e.giveUp(vm)
+		e.discard(vm)
 		return nil, err
 	}
 	vm.slot.cpu = lim.CPU
 	return vm, nil
 }
 
-// abandoned is what is wrong with a module that uses setInterval, say, outside of its hooks.
+// abandoned is the warning for a module that starts asynchronous work, such as setInterval, outside its hooks.
 const abandoned = "top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded; move it into a hook"
 
 // load prepares the runtime and runs the program.
@@ -51,7 +49,7 @@ func (vm *VM) load(ctx context.Context) error {
 			r.fail(r.err)
 		}
 	}
-	if r.err == nil && vm.prog.trial {
+	if r.err == nil && vm.prog.readsData {
 		vm.data = b.data(r)
 	}
 	if r.err == nil {
@@ -75,11 +73,9 @@ func (vm *VM) prepare() error {
 	return vm.installGlobals()
 }
 
-// refuseParsing returns a parser option that throws. goja consults the options
-// when eval or one of the Function constructors is about to parse, so nothing
-// is ever compiled from a string: its parser can be made to overflow the Go
-// stack, which ends the process. The parameter of the option's type is not
-// exported, hence reflect.
+// refuseParsing returns a parser option that throws. goja applies the options before eval or a Function constructor
+// parses, so no code is ever compiled from a string: crafted input can make the parser overflow the Go stack and crash
+// the process. The option's parameter type is unexported, hence reflect.
 func (vm *VM) refuseParsing() parser.Option {
 	t := reflect.TypeFor[parser.Option]()
 	return reflect.MakeFunc(t, func([]reflect.Value) []reflect.Value {
@@ -96,7 +92,7 @@ type bundleArg struct {
 	obj *goja.Object
 }
 
-// run runs the top level, and returns what the bundle does: a promise, if it awaits something.
+// run runs the top level and returns the bundle's result, which is a promise if it uses top-level await.
 func (b *bundleArg) run() (goja.Value, error) {
 	vm := b.vm
 	if err := vm.prepare(); err != nil {
@@ -132,7 +128,7 @@ func (b *bundleArg) run() (goja.Value, error) {
 	return bundle(goja.Undefined(), b.obj)
 }
 
-// touched reports whether a module that is not checked was used.
+// touched reports whether the stub of an unresolved import was used.
 func (b *bundleArg) touched() bool {
 	if b.obj == nil {
 		return false
@@ -141,12 +137,10 @@ func (b *bundleArg) touched() bool {
 	return v != nil && v.ToBoolean()
 }
 
-// extract finds the hooks in what the bundle has handed out. A hook is, in
-// this order: a named export, a member of the default export, the default
-// export itself if it is a function of that name, what is declared in the
-// entry module under that name, and a member of the default export that stands
-// for it. null counts as absent; anything else that is no function is an error.
-// A member is called as a method of the default export, everything else without this.
+// extract finds the hooks in the bundle's exports. It tries, in order: a named export, a member of the default export,
+// the default export itself if it is a function of that name, a declaration of that name in the entry module, and the
+// default export's member from Options.Members. null counts as absent; any other non-function is an error. A member is
+// called with the default export as this, anything else with undefined.
 func (b *bundleArg) extract() ([]goja.Callable, *Error) {
 	vm := b.vm
 	hooks := make([]goja.Callable, len(vm.engine.hooks))
@@ -164,7 +158,7 @@ func (b *bundleArg) extract() ([]goja.Callable, *Error) {
 	return hooks, failed
 }
 
-// data returns what Program.Data is to have. Its toJSON may fail the run.
+// data serializes the export for Program.Data. A toJSON method may fail the run.
 func (b *bundleArg) data(r *Run) (data []byte) {
 	_ = r.Do(func() error {
 		v, _ := b.find(b.vm.engine.data)
@@ -199,7 +193,7 @@ func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 	return nil, nil
 }
 
-// callable makes a hook of what was found under a name; this is nil if it has none.
+// callable converts v, found under name, to a hook. this is its receiver, or nil.
 func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja.Callable, *Error) {
 	fn, ok := goja.AssertFunction(v)
 	switch {
@@ -211,8 +205,8 @@ func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja
 	return fn, nil
 }
 
-// find returns what is there under the name of a hook, nil if nothing is, and
-// the default export if it is a member of that.
+// find returns the value with a hook's name, or nil. If the value is a member of the default export, this is that
+// export.
 func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
 	exported, _ := b.obj.Get("exported").(*goja.Object)
 	if exported == nil {

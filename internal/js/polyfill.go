@@ -8,16 +8,16 @@ import (
 	"github.com/dop251/goja"
 )
 
-// What goja lacks is added when a script first uses the global or the method that it belongs to, never depending on
-// the text of the script.
+// Polyfills are installed when a script first uses the global or method that they belong to, never based on the
+// script's source.
 
 //go:embed polyfill/*.js polyfill/intl.txt
 var polyfillFiles embed.FS
 
-// scriptedPrograms are the compiled files of polyfill, by name.
+// scriptedPrograms caches the compiled polyfill files by name.
 var scriptedPrograms sync.Map //nolint:gochecknoglobals // a cache
 
-// scripted returns what a file of polyfill returns, which is the body of a function of host.
+// scripted runs a polyfill file as the body of a function with the parameter host, and returns its result.
 func (vm *VM) scripted(file string, host goja.Value) goja.Value {
 	prog, ok := scriptedPrograms.Load(file)
 	if !ok {
@@ -31,7 +31,7 @@ func (vm *VM) scripted(file string, host goja.Value) goja.Value {
 	return must(fn(goja.Undefined(), host))
 }
 
-// polyfill names a file of polyfill that returns an object with methods. It is also their key in VM.Value.
+// polyfill names a polyfill file that returns an object of methods. It is also that object's key in VM.Value.
 type polyfill string
 
 // method returns a native function that loads the file when it is first called, and calls the method with that key.
@@ -64,7 +64,7 @@ func newSymbol(vm *VM) goja.Value {
 // errorNames are Error and the classes that inherit its static members.
 var errorNames = []string{"Error", "AggregateError", "EvalError", "RangeError", "ReferenceError", "SyntaxError", "TypeError", "URIError"}
 
-// newErrorClass returns a function that makes one of them, with V8's captureStackTrace.
+// newErrorClass returns a factory for the named error class, with V8's captureStackTrace.
 func newErrorClass(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		if base := vm.builtin("Error"); base.Get("captureStackTrace") == nil {
@@ -83,12 +83,12 @@ func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
 	return errors.Join(add("__defineGetter__", 2), add("__defineSetter__", 2), add("__lookupGetter__", 1), add("__lookupSetter__", 1))
 }
 
-// localizeNumbers makes toLocaleString of Number or BigInt use Intl. goja takes the locale for a radix.
+// localizeNumbers makes toLocaleString of Number or BigInt use Intl. goja treats the locale as a radix.
 func (vm *VM) localizeNumbers(class string) error {
 	return vm.method(vm.builtin(class).Get("prototype").(*goja.Object), "toLocaleString", 0, localePolyfill.method(vm, class))
 }
 
-// localeCompare guards String.prototype.localeCompare, and makes it use Intl if it has locales or options.
+// localeCompare limits String.prototype.localeCompare, and makes it use Intl when given locales or options.
 func (vm *VM) localeCompare(proto *goja.Object, name string) error {
 	plain, localized := native(proto.Get(name)), localePolyfill.method(vm, name)
 	return vm.limited(proto, name, 1, func(call goja.FunctionCall) goja.Value {
@@ -100,7 +100,7 @@ func (vm *VM) localeCompare(proto *goja.Object, name string) error {
 	}, vm.checkNormalized)
 }
 
-// arrayToLocaleString guards Array.prototype.toLocaleString, and passes its arguments on to the elements.
+// arrayToLocaleString limits Array.prototype.toLocaleString, and passes its arguments on to the elements.
 func (vm *VM) arrayToLocaleString(proto *goja.Object, name string) error {
 	if err := vm.method(proto, name, 0, localePolyfill.method(vm, "Array")); err != nil {
 		return err

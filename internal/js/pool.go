@@ -15,16 +15,15 @@ import (
 const (
 	// poolWait is how long Get waits when a route uses all its VMs.
 	poolWait = time.Second
-	// poolIdle is how long a VM may lie unused.
+	// poolIdle is how long an idle VM is kept.
 	poolIdle = time.Minute
-	// poolUses is after how many calls a VM is replaced, so that a module
-	// that collects something in its variables does not do so for ever.
+	// poolUses is the number of calls after which a VM is replaced, so that a module that leaks into its variables
+	// cannot grow forever.
 	poolUses = 100000
 )
 
-// Pool lends out the VMs of one program. The VM used last is lent out first, so
-// that those which are not needed grow cold and are given up after a minute. A
-// Pool has no VM until the first Get.
+// Pool holds the VMs of one program. It reuses the most recently returned VM first, so that surplus VMs stay idle and
+// are discarded after a minute. A Pool has no VMs until the first Get.
 type Pool struct {
 	engine      *Engine
 	prog        *Program
@@ -33,8 +32,8 @@ type Pool struct {
 	maxCreating int
 
 	mu       sync.Mutex
-	idle     []*VM             // the coldest first
-	count    int               // idle and lent out
+	idle     []*VM             // least recently used first
+	count    int               // idle and borrowed
 	creating int               // VMs whose top level is running
 	waiting  queue             // for a returned VM, or nil for a turn to create one
 	shares   map[string]*share // by route
@@ -43,8 +42,7 @@ type Pool struct {
 	closed   bool
 }
 
-// NewPool returns a pool of VMs that run p under lim and whose console goes to
-// log; nil means nowhere.
+// NewPool returns a pool of VMs that run p under lim. Console output goes to log, or is discarded if log is nil.
 func (e *Engine) NewPool(p *Program, lim Limits, log *zap.Logger) *Pool {
 	lim = lim.withDefaults()
 	for cap := int64(lim.VMs) * 4; ; {
@@ -56,16 +54,16 @@ func (e *Engine) NewPool(p *Program, lim Limits, log *zap.Logger) *Pool {
 	return &Pool{engine: e, prog: p, limits: lim, log: log, maxCreating: max(1, runtime.GOMAXPROCS(0)/2)}
 }
 
-// Get is [Pool.GetFor] outside of any route.
+// Get is like [Pool.GetFor] for a caller without a route.
 func (p *Pool) Get(ctx context.Context) (*VM, error) { return p.GetFor(ctx, "") }
 
-// GetFor returns a VM that nobody else uses. If route has used up its [share], it waits for up to a second.
+// GetFor returns a VM for the caller's exclusive use. If route has used up its [share], it waits for up to a second.
 //
-// If no VM is idle, GetFor creates one, which runs the top level of the modules. That can take long, so a pool uses at
-// most half of the processors for it. Other callers queue, and take whichever comes first: a returned VM, or their
-// turn to create one. A burst thus creates only as many VMs as it needs.
+// If no VM is idle, GetFor creates one, which runs the top level of the modules. That can be slow, so a pool uses at
+// most half of the processors for it. Other callers queue, and take whichever comes first: a returned VM, or their turn
+// to create one. A burst thus creates only as many VMs as it needs.
 //
-// The error is an *Error, of kind Busy if a wait was too long.
+// The error is an *Error, of kind Busy if a wait timed out.
 func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	p.mu.Lock()
 	s := p.shareOf(route)
@@ -120,7 +118,7 @@ func (p *Pool) create(ctx context.Context, s *share) (*VM, error) {
 	return vm, nil
 }
 
-// queue holds the callers that wait for something, the oldest first.
+// queue holds waiting callers, oldest first.
 type queue []chan *VM
 
 // grant hands vm to the oldest caller, and reports whether there was one.
@@ -166,9 +164,8 @@ func (p *Pool) failed(e *Error) error {
 	return e
 }
 
-// Put takes back a VM that Get has returned. It is given up rather than kept if
-// it must not run again, has served long enough, or the pool is closed. A call
-// that has not ended is ended.
+// Put returns a VM from Get to the pool, ending its call if necessary. The VM is discarded if it cannot run again, has
+// reached its maximum number of calls, or the pool is closed.
 func (p *Pool) Put(vm *VM) {
 	if vm.active {
 		vm.run.End()
@@ -176,7 +173,7 @@ func (p *Pool) Put(vm *VM) {
 	s := vm.share
 	worn := vm.dead || vm.uses >= poolUses
 	if worn {
-		p.engine.giveUp(vm)
+		p.engine.discard(vm)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -198,10 +195,9 @@ func (p *Pool) Put(vm *VM) {
 	p.takeBack(s)
 }
 
-// giveUp lets go of a VM that will not run again, and collects what it leaves behind if
-// it was interrupted. Whatever it was for, a script that allocates all the time has left
-// a multiple of what is live.
-func (e *Engine) giveUp(vm *VM) {
+// discard releases a VM that will not run again, and collects its garbage if it was interrupted. Whatever the reason
+// for the interrupt, a script that allocates constantly leaves several times the live heap behind.
+func (e *Engine) discard(vm *VM) {
 	e.dog.remove(&vm.slot)
 	if vm.slot.fired != 0 {
 		vm.forget()
@@ -211,13 +207,12 @@ func (e *Engine) giveUp(vm *VM) {
 	}
 }
 
-// forget lets go of what a VM holds that will not run again, even while someone
-// still holds the VM.
+// forget drops a dead VM's references to script memory, so that it can be collected while the VM is still referenced.
 func (vm *VM) forget() {
 	vm.scriptMemory, vm.loop.timers.list = scriptMemory{}, nil
 }
 
-// trim gives up the VMs that have been idle for long.
+// trim discards the VMs that have been idle for poolIdle.
 func (p *Pool) trim() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -235,7 +230,7 @@ func (p *Pool) trim() {
 	p.trimmer.Reset(max(time.Until(p.idle[0].idleSince.Add(poolIdle)), time.Second))
 }
 
-// drop gives up the n coldest idle VMs. p.mu is held.
+// drop discards the n least recently used idle VMs. p.mu is held.
 func (p *Pool) drop(n int) {
 	for _, vm := range p.idle[:n] {
 		p.engine.dog.remove(&vm.slot)
@@ -245,8 +240,8 @@ func (p *Pool) drop(n int) {
 	p.idle = slices.Delete(p.idle, 0, n)
 }
 
-// Close gives up the idle VMs; those that are lent out are given up when they
-// come back. Get still works, for calls that have the pool in hand already.
+// Close discards the idle VMs; borrowed ones are discarded when they are returned. Get still works, for callers that
+// already hold the pool.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

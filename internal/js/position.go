@@ -13,15 +13,14 @@ import (
 // maxFrames is how many lines of a stack are kept.
 const maxFrames = 20
 
-// framePC is the offset into goja's byte code that ends a frame.
+// framePC matches the position and bytecode offset at the end of a goja stack frame.
 var framePC = regexp.MustCompile(`:(\d+):(\d+)\(\d+\)`)
 
 // framePosition finds file, line and column in a line of a stack.
 var framePosition = regexp.MustCompile(`^\s*at (?:.* \()?(([^()\s]+):(\d+):(\d+))\)?$`)
 
-// thrown makes an error of a value that a script has thrown or rejected with.
-// frames may be nil; then the position is looked for in the value's stack.
-// Reading the value runs script, which may break a limit: then the error is about that.
+// thrown converts a thrown value or rejection reason to an error. If frames is nil, the position comes from the value's
+// stack property. Reading the value may run JavaScript; if that exceeds a limit, the error reports the limit instead.
 func (vm *VM) thrown(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
 	e := &Error{Kind: kind, Value: v}
 	if err := vm.protect(func() { vm.describe(e, v) }); err != nil {
@@ -58,15 +57,14 @@ func (vm *VM) describe(e *Error, v goja.Value) {
 	}
 }
 
-// cleanStack removes what only goja's authors can use.
+// cleanStack removes goja's bytecode offsets from a stack trace.
 func cleanStack(s string) string { return framePC.ReplaceAllString(s, ":$1:$2") }
 
-// parseStack takes the frames out of the text of a stack, and the position of
-// the first that is in a module. Where an error has a class of its own, calls of
-// super come first, which say nothing about where it was made.
+// parseStack extracts the frames of a stack trace, and the position of the first one that is in a module. For an Error
+// subclass, it skips the leading super calls, which do not show where the error was created.
 func (vm *VM) parseStack(e *Error, stack string) {
 	var frames []string
-	inside := true // of the constructors
+	inside := true // still in the constructor chain
 	for line := range strings.Lines(stack) {
 		line = strings.TrimSpace(line)
 		if !strings.HasPrefix(line, "at ") {
@@ -115,7 +113,7 @@ func (vm *VM) locate(e *Error, frames []goja.StackFrame) {
 	}
 }
 
-// causeOf returns what is known of a value that Error has made.
+// causeOf returns the cause recorded for an object that VM.Error created, or nil.
 func (vm *VM) causeOf(v goja.Value) *cause {
 	if obj, ok := v.(*goja.Object); ok {
 		for i := range vm.causes {
@@ -127,23 +125,23 @@ func (vm *VM) causeOf(v goja.Value) *cause {
 	return nil
 }
 
-// caller returns the top of the stack: a native function and what has called it.
+// caller returns the top two stack frames: a native function and its caller.
 func (vm *VM) caller() []goja.StackFrame {
 	return vm.rt.CaptureCallStack(2, make([]goja.StackFrame, 0, 2))
 }
 
-// calledAt remembers what has called the function that has failed with obj.
+// calledAt records the call site of the function that failed with obj.
 func (vm *VM) calledAt(obj *goja.Object, caller []goja.StackFrame) {
 	if c := vm.causeOf(obj); c != nil && c.caller == nil {
 		c.caller = caller
 	}
 }
 
-// cause is a Go error and the object that a script sees of it.
+// cause pairs a Go error with its JavaScript error object.
 type cause struct {
 	obj    *goja.Object
 	err    error
-	caller []goja.StackFrame // of what has failed later; may be nil
+	caller []goja.StackFrame // call site of an asynchronous failure; may be nil
 }
 
 // maxCauses is how many Go errors of a call are remembered.

@@ -10,17 +10,17 @@ import (
 	"github.com/dop251/goja/ast"
 )
 
-// sharedRegexes are the regular expressions that the top level of a program makes of
-// strings. semver has 40, which take 50 ms to compile, and all its VMs make the same ones.
+// sharedRegexes caches, for all VMs of a program, the regular expressions that its top level compiles from strings.
+// semver has 40, which take 50 ms to compile.
 type sharedRegexes struct {
-	programs sync.Map // of literals, by their text
+	programs sync.Map // compiled literals, by flags and source
 	count    atomic.Int32
 }
 
-// maxShared is how many a program has. There are more if they differ from VM to VM.
+// maxShared bounds the cache, which would keep growing if the patterns differed from VM to VM.
 const maxShared = 1000
 
-// literal returns the program of a literal, nil if it is not to be shared.
+// literal returns a program that evaluates to the regular expression, or nil if it cannot be shared.
 func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 	key := flags + "/" + source
 	if p, ok := s.programs.Load(key); ok {
@@ -35,14 +35,14 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 	}
 	literal := program.Body[0].(*ast.ExpressionStatement).Expression.(*ast.RegExpLiteral)
 	literal.Pattern, literal.Flags = source, flags
-	p, _ := goja.CompileAST(program, false) // nil if something is wrong, which the constructor says
+	p, _ := goja.CompileAST(program, false) // nil if invalid; the constructor reports the error
 	s.programs.Store(key, p)
 	return p
 }
 
-// shareRegex has RegExp copy an expression that the program has compiled already.
+// shareRegex makes the RegExp constructor copy an expression that the program has already compiled.
 func (vm *VM) shareRegex(call *goja.ConstructorCall, source, flags string) {
-	if vm.hooks != nil || call.NewTarget != nil && call.NewTarget != vm.regex { // the top level has run, or it is for a subclass
+	if vm.hooks != nil || call.NewTarget != nil && call.NewTarget != vm.regex { // after the top level, or for a subclass
 		return
 	}
 	if p := vm.prog.regexes.literal(source, flags); p != nil {

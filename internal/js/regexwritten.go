@@ -12,23 +12,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
 )
 
-// writtenRegex is what a VM knows of regular expressions that goja has got in other words.
+// writtenRegex is a VM's state for regular expressions that were translated for goja.
 type writtenRegex struct {
-	source   func(goja.FunctionCall) goja.Value // goja's getter, which shows those words
-	matchers map[string]*regexMatcher           // by them
+	source   func(goja.FunctionCall) goja.Value // goja's getter, which returns the translated source
+	matchers map[string]*regexMatcher           // by translated source
 }
 
-// regexMatcher is what is to be done about the matches of one of them.
+// regexMatcher holds the extra matchers for a translated regular expression.
 type regexMatcher struct {
 	*regex.Matcher                // nil without the flag d
 	linear         *regexp.Regexp // nil unless backtracking may take exponential time
-	unicode        bool           // whether it matches characters, not UTF-16 units
+	unicode        bool           // whether it matches code points instead of code units
 }
 
-// maxMatchers is how many a VM keeps.
+// maxMatchers bounds a VM's cache of matchers.
 const maxMatchers = 100
 
-// translatePattern has RegExp make what goja does not know.
+// translatePattern rewrites the arguments of the RegExp constructor if they use syntax that goja lacks.
 func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 	pattern, flags := call.Argument(0), call.Argument(1)
 	var w regex.Written
@@ -79,7 +79,7 @@ func isRegExp(obj *goja.Object) bool {
 	return !proxy && obj.ClassName() == "RegExp"
 }
 
-// writtenAs returns a regular expression as its author has written it, and as goja knows it.
+// writtenAs returns the original form of a regular expression, and the source that goja compiled.
 func (vm *VM) writtenAs(obj *goja.Object) (w regex.Written, source string) {
 	if vm.written != nil {
 		source = vm.written.source(goja.FunctionCall{This: obj}).String()
@@ -92,7 +92,7 @@ func (vm *VM) writtenAs(obj *goja.Object) (w regex.Written, source string) {
 	return regex.Written{Source: source, Flags: obj.Get("flags").String()}, source
 }
 
-// showWritten has regular expressions show what their author has written.
+// showWritten makes the RegExp.prototype getters report the original source and flags instead of the translated ones.
 func (vm *VM) showWritten() {
 	if vm.written != nil {
 		return
@@ -144,8 +144,7 @@ func (vm *VM) matcherOf(re goja.Value) *regexMatcher {
 	return m
 }
 
-// completeMatch gives a match what goja does not know of: the indices of its groups, and
-// groups that share a name.
+// completeMatch adds the features that goja lacks to a match result: match indices and duplicate named groups.
 func (vm *VM) completeMatch(m *regexMatcher, text, found goja.Value) {
 	match, ok := found.(*goja.Object)
 	if !ok {
@@ -163,7 +162,7 @@ func (vm *VM) completeMatch(m *regexMatcher, text, found goja.Value) {
 	}
 }
 
-// newRegexMatcher returns nil if there is nothing to do.
+// newRegexMatcher returns nil if source was not translated.
 func newRegexMatcher(source string) *regexMatcher {
 	w, ok := regex.Original(source)
 	if !ok {
@@ -177,8 +176,7 @@ func newRegexMatcher(source string) *regexMatcher {
 	return m
 }
 
-// setGroup sets a group of a match under the name that it was written with. Of those with
-// the same name the one counts that has matched.
+// setGroup stores a capture group under its original name. Among groups with the same name, the one that matched wins.
 func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
 	name = regex.GroupName(name)
 	if old := groups.Get(name); old == nil || goja.IsUndefined(old) {
@@ -186,10 +184,10 @@ func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
 	}
 }
 
-// indices returns where the groups of a match are.
+// indices builds the indices array of a match.
 func (vm *VM) indices(m *regexMatcher, text goja.String, at int) goja.Value {
 	var characters []rune
-	var places []int // where they begin
+	var places []int // code unit offset of each character
 	start := 0
 	for i := 0; i < text.Length(); i++ {
 		if i == at {

@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// Run is a call that has been started. It belongs to the goroutine of its VM,
-// and must not be used after End: the next call on the VM reuses it.
+// Run is a call in progress. It belongs to the goroutine of its VM, and must not be used after End: the next call on
+// the VM reuses it.
 type Run struct {
 	vm      *VM
 	hook    string
@@ -20,13 +20,11 @@ type Run struct {
 	err     *Error
 }
 
-// Start calls the hook with that number (its place in Options.Hooks) and runs
-// the script until the hook has settled or waits for something. scope is what
-// VM.Scope returns during the call. It does not block, other than by
-// computing within the limits.
+// Start calls the hook at that index in Options.Hooks and runs the script until the hook settles or has to wait.
+// VM.Scope returns scope during the call. Start does not block, apart from running the script within its limits.
 //
-// The hook's this is the default export if the hook is a member of that, else
-// undefined. A hook that the program does not have fails with kind NotFunction.
+// The hook's this value is the default export if the hook is a member of it, and undefined otherwise. A missing hook
+// fails with kind NotFunction.
 func (vm *VM) Start(ctx context.Context, hook int, scope any, args ...goja.Value) *Run {
 	r := vm.begin(ctx, vm.engine.hooks[hook].name, scope)
 	if vm.hooks[hook] == nil {
@@ -41,8 +39,8 @@ func (vm *VM) Start(ctx context.Context, hook int, scope any, args ...goja.Value
 	return r.start(vm.hooks[hook], argv)
 }
 
-// StartWith is [VM.Start] for a hook whose arguments can only be made in the call:
-// args is called as a part of it, on this goroutine.
+// StartWith is like [VM.Start] for a hook whose arguments must be created during the call. It calls args on this
+// goroutine.
 func (vm *VM) StartWith(ctx context.Context, hook int, scope any, args func() []goja.Value) *Run {
 	r := vm.begin(ctx, vm.engine.hooks[hook].name, scope)
 	fn := vm.hooks[hook]
@@ -91,7 +89,7 @@ func (r *Run) first(fn goja.Callable, args []goja.Value) {
 	switch {
 	case err != nil:
 		r.fail(r.vm.failure(err, Throw))
-	case !r.done: // it has not failed inside of a native function
+	case !r.done: // unless a native function has already failed the run
 		r.returned(v)
 		r.turn()
 	}
@@ -103,11 +101,10 @@ func (r *Run) again() {
 	r.turn()
 }
 
-// catch is deferred around everything that may run script. It fails the run
-// with whatever has come through as a panic.
+// catch is deferred around all code that may run JavaScript. It recovers a panic and fails the run with it.
 func (r *Run) catch() {
 	if x := recover(); x != nil {
-		r.fail(r.vm.worst(x))
+		r.fail(r.vm.panicFailure(x))
 	}
 }
 
@@ -121,8 +118,7 @@ func (vm *VM) invoke(fn goja.Callable, args []goja.Value) (v goja.Value, err err
 	return fn(goja.Undefined(), args...)
 }
 
-// leave ends a stretch of script, and fails the run if it was interrupted
-// after all script had been left.
+// leave ends a stretch, and fails the run if an interrupt arrived after the last JavaScript had returned.
 func (r *Run) leave() {
 	vm := r.vm
 	fired := vm.slot.leave()
@@ -135,7 +131,7 @@ func (r *Run) leave() {
 	vm.endTurn()
 }
 
-// returned takes what the hook has returned.
+// returned records the hook's return value.
 func (r *Run) returned(v goja.Value) {
 	if obj, ok := v.(*goja.Object); ok {
 		if r.promise = promiseOf(obj); r.promise != nil {
@@ -147,7 +143,7 @@ func (r *Run) returned(v goja.Value) {
 
 var promiseType = reflect.TypeFor[*goja.Promise]()
 
-// promiseOf returns the promise that obj is, or nil. It does not run script.
+// promiseOf returns obj as a promise, or nil. It runs no JavaScript.
 func promiseOf(obj *goja.Object) *goja.Promise {
 	if obj.ExportType() != promiseType {
 		return nil
@@ -156,14 +152,14 @@ func promiseOf(obj *goja.Object) *goja.Promise {
 	return p
 }
 
-// settle looks whether the promise that the run waits for has settled.
+// settle finishes the run if its promise has settled.
 func (r *Run) settle() {
 	switch p := r.promise; p.State() {
 	case goja.PromiseStateFulfilled:
 		r.value, r.done = p.Result(), true
 	case goja.PromiseStateRejected:
 		r.vm.handled(p)
-		if r.vm.Context().Err() != nil { // it may only be told that its work was given up
+		if r.vm.Context().Err() != nil { // the rejection may only be a result of the cancellation
 			r.fail(r.vm.contextError(r.vm.own))
 			return
 		}
@@ -197,7 +193,7 @@ func (r *Run) turn() {
 // Done reports whether the call has settled, failed or been interrupted.
 func (r *Run) Done() bool { return r.done }
 
-// Resume runs what has become ready since, without blocking, and returns Done.
+// Resume runs any ready completions and timers without blocking, and returns Done.
 func (r *Run) Resume() bool {
 	if r.done {
 		return true
@@ -218,11 +214,10 @@ func (r *Run) Resume() bool {
 	return r.done
 }
 
-// Wait runs the call until it has settled, its time is up or the caller's
-// context ends, and returns what it has settled with. The error is an *Error.
+// Wait runs the call until it settles, times out or is canceled, and returns its result. The error is an *Error.
 func (r *Run) Wait() (goja.Value, error) { return r.WaitEach(nil) }
 
-// WaitEach is Wait that calls before, if it is not nil, each time it is about to block.
+// WaitEach is like Wait, but calls before, if it is not nil, each time it is about to block.
 func (r *Run) WaitEach(before func()) (goja.Value, error) {
 	for !r.Resume() {
 		if before != nil {
@@ -237,9 +232,8 @@ func (r *Run) WaitEach(before func()) (goja.Value, error) {
 	return r.value, nil
 }
 
-// End ends the call. It must be called once, when the result is no longer
-// needed. What the call is still waiting for is given up: its context is
-// cancelled, and completions that come later are dropped.
+// End ends the call. It must be called once, when the result is no longer needed. Pending work is abandoned: the call's
+// context is canceled, and later completions are dropped.
 func (r *Run) End() {
 	vm := r.vm
 	if !vm.active {
@@ -268,7 +262,7 @@ func (r *Run) End() {
 	}
 	clear(vm.args[:])
 	if vm.held != nil {
-		vm.letGo()
+		vm.releaseWeakRefs()
 	}
 	if len(vm.causes) > 0 {
 		clear(vm.causes)

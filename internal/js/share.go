@@ -22,8 +22,8 @@ func (p *Pool) shareOf(route string) *share {
 	return s
 }
 
-// lend counts one more VM for s, if it may have one. A route may borrow only as many as are left for all others, so
-// that several overloaded routes still leave some, and its first one is never denied. p.mu is held.
+// lend reserves a VM for s if the limits allow. A route may borrow only as many as remain for all others, so that
+// several overloaded routes still leave some free. Its first VM is never denied. p.mu is held.
 func (p *Pool) lend(s *share) bool {
 	left := p.engine.vmMax.Load() - p.engine.lent.Load()
 	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= left) {
@@ -34,7 +34,7 @@ func (p *Pool) lend(s *share) bool {
 	return true
 }
 
-// takeBack counts one VM less for s, and admits waiting callers. p.mu is held.
+// takeBack releases one of the reservations of s, and admits waiting callers. p.mu is held.
 func (p *Pool) takeBack(s *share) {
 	s.lent--
 	p.engine.lent.Add(-1)
@@ -68,7 +68,7 @@ func (e *Engine) reserve(p *Pool) {
 	}
 }
 
-// forget removes a closed pool from those that may be asked for a VM.
+// forget removes a closed pool from the engine's list.
 func (e *Engine) forget(p *Pool) {
 	e.poolsMu.Lock()
 	defer e.poolsMu.Unlock()
@@ -80,12 +80,12 @@ func (e *Engine) forget(p *Pool) {
 // VMs returns how many VMs the engine has, in all pools.
 func (e *Engine) VMs() int { return int(e.vms.Load()) }
 
-// Idle returns how many of them are lent to nobody.
+// Idle returns the number of idle VMs in all pools.
 func (e *Engine) Idle() (idle int) {
 	e.poolsMu.Lock()
 	pools := slices.Clone(e.pools)
 	e.poolsMu.Unlock()
-	for _, p := range pools { // their locks come before poolsMu
+	for _, p := range pools { // Pool.mu is ordered before poolsMu
 		_, n := p.Stats()
 		idle += n
 	}

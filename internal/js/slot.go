@@ -7,28 +7,27 @@ import (
 	"time"
 )
 
-// slot is what the watchdog knows of one VM.
+// slot is the watchdog's state for one VM. A stretch is a period in which a script runs without waiting.
 //
-// stretch is the hinge between the two goroutines: 0 when no script is running,
-// the number of the stretch of computing that is, and its negative while the
-// watchdog looks at the other fields. Whoever leaves and finds it negative waits for
-// mu, so that the fields belong to the VM's goroutine again afterwards, and a late
-// interrupt is never left behind for the next call.
+// The stretch field synchronizes the two goroutines. It is 0 while no script is running, the number of the current
+// stretch while one is, and the negated number while the watchdog accesses the other fields. If leave finds it
+// negative, it waits for mu, so that the VM's goroutine owns the fields again and a late interrupt never leaks into the
+// next call.
 type slot struct {
 	stretch atomic.Int64
 	dog     *watchdog
 	fire    func(Kind) // interrupts the VM
 
 	mu    sync.Mutex // held while stretch is negative
-	fired Kind       // what it was interrupted for
+	fired Kind       // reason for the interrupt, or 0
 
 	// Set by the VM's goroutine while stretch is 0.
 	number  int64           // of the last stretch
 	ctx     context.Context // of the call; may be nil
 	cpu     time.Duration   // limit of one stretch
-	timeout time.Duration   // limit of the call, in real time
+	timeout time.Duration   // limit of the call, in wall time
 	heap    uint64          // limit of growth, in bytes
-	working bool            // Go work is being done for the script, which is not its computing
+	working bool            // in Go work that is exempt from the CPU limit
 	seen    sighting
 
 	allowance int64 // MiB of large bodies that the call has read; they raise cpu and heap
@@ -36,12 +35,11 @@ type slot struct {
 	measured  bool // the heap was read when this stretch began
 }
 
-// sighting is what the watchdog has noted of a call. It begins with the first tick
-// that has found the call running.
+// sighting is the watchdog's record of a call, from the first tick that found the call running.
 type sighting struct {
 	at    time.Duration // of that tick; 0: none yet
-	last  int64         // the stretch that it has found last
-	spent time.Duration // what was charged to that one
+	last  int64         // the stretch seen most recently
+	spent time.Duration // CPU time charged to that stretch
 }
 
 // begin resets the slot for a new call.
@@ -81,18 +79,17 @@ func (s *slot) cpuLimit() time.Duration {
 // heapLimit returns the limit of growth, including the allowance for large bodies.
 func (s *slot) heapLimit() uint64 { return max(s.heap, s.heap+uint64(s.allowance)*heapPerByte<<20) }
 
-// resume goes on with the last stretch.
+// resume continues the last stretch.
 func (s *slot) resume() {
 	s.stretch.Store(s.number)
 	s.dog.wake()
 }
 
-// leave marks the end of a stretch, or a break in it, and returns for what the script
-// was interrupted, 0 if it was not.
+// leave ends or pauses a stretch, and returns the reason that the script was interrupted, or 0.
 func (s *slot) leave() (fired Kind) {
 	if s.stretch.Swap(0) >= 0 {
-		// Not being looked at now; fired is only written while it is, and
-		// the last look happened before this swap.
+		// The watchdog is not inspecting the slot. It writes fired only during an inspection, and the last one happened
+		// before this swap.
 		return s.fired
 	}
 	s.mu.Lock()
@@ -103,7 +100,7 @@ func (s *slot) leave() (fired Kind) {
 // entered reports whether a script is running.
 func (s *slot) entered() bool { return s.stretch.Load() != 0 }
 
-// used returns how much was charged to the running stretch.
+// used returns the CPU time charged to the running stretch.
 func (s *slot) used() (spent time.Duration) {
 	if !s.entered() {
 		return 0
@@ -116,8 +113,7 @@ func (s *slot) used() (spent time.Duration) {
 	return spent
 }
 
-// interrupt interrupts the script from within, unless it has been already, and
-// reports whether it was this that did.
+// interrupt interrupts the script from its own goroutine. It reports false if the script was already interrupted.
 func (s *slot) interrupt(kind Kind) bool {
 	fired := s.leave()
 	if fired == 0 {
@@ -128,7 +124,7 @@ func (s *slot) interrupt(kind Kind) bool {
 	return fired == 0
 }
 
-// work calls fn, whose time is not charged. Everything but that is still watched.
+// work calls fn without charging CPU time. All other limits still apply.
 func (s *slot) work(fn func()) {
 	mark := func(working bool) {
 		s.leave()
@@ -140,14 +136,13 @@ func (s *slot) work(fn func()) {
 	fn()
 }
 
-// inspect charges share to a script that runs the given stretch, if it did so at the
-// last tick already, and interrupts it if it has broken a limit. suspects is how many goroutines may
-// have made the heap grow since then.
+// inspect charges share to the given stretch if it was already running at the last tick, and interrupts the script if
+// it has exceeded a limit. suspects is the number of goroutines that may have grown the heap since that tick.
 func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspects int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stretch.CompareAndSwap(stretch, -stretch) {
-		return // it has left meanwhile
+		return // the stretch has ended
 	}
 	seen := &s.seen
 	if seen.at == 0 {
@@ -171,10 +166,10 @@ func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspec
 			s.fire(kind)
 		}
 	}
-	s.stretch.CompareAndSwap(-stretch, stretch) // unless it has left meanwhile and waits for mu
+	s.stretch.CompareAndSwap(-stretch, stretch) // fails if leave has run and is waiting for mu
 }
 
-// verdict returns the limit that the script has broken, or 0.
+// verdict returns the limit that the script has exceeded, or 0.
 func (s *slot) verdict() Kind {
 	switch {
 	case s.seen.spent > s.cpuLimit():

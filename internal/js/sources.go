@@ -30,7 +30,8 @@ func (vm *VM) Now() time.Time {
 	return clock.Now()
 }
 
-// Random returns a source of random bytes that never fails. All replays of a request get the same ones for a purpose.
+// Random returns a source of random bytes that never fails. All replays of a request get the same bytes for a given
+// purpose.
 func (vm *VM) Random(purpose string) io.Reader {
 	if run := vm.replay(); run != nil {
 		return run.Random(purpose)

@@ -10,16 +10,15 @@ import (
 	"github.com/dop251/goja"
 )
 
-// Stringify returns v as JSON.stringify(v) writes it; nil where that gives
-// undefined. Exceptions, for example of a cycle or a toJSON method, are returned.
-// A number from ParseJSON keeps its digits where it would otherwise change its value.
+// Stringify serializes v as JSON.stringify(v) does, and returns nil where that returns undefined. An exception, such as
+// from a cycle or a toJSON method, is returned as the error. A number from ParseJSON keeps its digits if its value
+// would otherwise change.
 func (vm *VM) Stringify(v goja.Value) ([]byte, error) {
 	w := jsonWriter{vm: vm}
 	return w.try(v)
 }
 
-// WriteJSON is Stringify for data that is passed on: every number from ParseJSON is
-// written as it was read, 1.50 as well.
+// WriteJSON is like Stringify for forwarded data: every number from ParseJSON keeps its original literal, even 1.50.
 func (vm *VM) WriteJSON(v goja.Value) ([]byte, error) {
 	w := jsonWriter{vm: vm, literals: true}
 	return w.try(v)
@@ -29,26 +28,26 @@ func (vm *VM) WriteJSON(v goja.Value) ([]byte, error) {
 type jsonWriter struct {
 	vm       *VM
 	buf      []byte
-	open     []*goja.Object        // what is being written, outermost first, down to shallowJSON
-	deep     map[*goja.Object]bool // and below that
+	open     []*goja.Object        // objects being written, outermost first, up to shallowJSON
+	deep     map[*goja.Object]bool // those nested deeper
 	literals bool                  // whether parsed numbers are written as they were read
 	replacer goja.Callable         // may be nil
-	selected bool                  // whether only keys are written
-	keys     []string              // in the form that fromWide takes
-	gap      string                // what one level is indented by
+	selected bool                  // whether to write only the properties in keys
+	keys     []string              // WTF-8
+	gap      string                // indentation per level
 	indent   string
 
-	granted     int          // bytes of output for which grantJSON was asked
+	granted     int          // bytes of output already passed to grantJSON
 	plainProtos bool         // canCopy was true, and no script can have run since
 	members     []jsonMember // of the objects that copyObject is writing, innermost last
 }
 
-// shallowJSON is down to which depth cycles are found by a linear search.
+// shallowJSON is the depth up to which cycles are detected by a linear search.
 const shallowJSON = 32
 
-// jsonKey is the key of a value that is written. That of an element is rarely needed as a string.
+// jsonKey is the key of a value being written. An array index is converted to a string only on demand.
 type jsonKey struct {
-	name  string // in the form that fromWide takes
+	name  string // WTF-8
 	index int64  // -1 if there is a name
 }
 
@@ -61,7 +60,7 @@ func (k jsonKey) value(vm *VM) goja.Value {
 	return vm.fromWide(k.name)
 }
 
-// try is text, with an exception as the error.
+// try is like text, but returns an exception as an error.
 func (w *jsonWriter) try(v goja.Value) (data []byte, err error) {
 	if ex := w.vm.rt.Try(func() { data = w.text(v) }); ex != nil {
 		return nil, ex
@@ -76,7 +75,7 @@ func (w *jsonWriter) text(v goja.Value) []byte {
 	if w.vm.json != nil {
 		w.vm.json.digits.sweep()
 	}
-	w.buf = make([]byte, 0, 64) // enough for many, and saves the first steps of growing
+	w.buf = make([]byte, 0, 64) // fits many values, and skips the first reallocations
 	var holder *goja.Object
 	if w.replacer != nil {
 		holder = w.vm.rt.NewObject()
@@ -88,8 +87,8 @@ func (w *jsonWriter) text(v goja.Value) []byte {
 	return w.buf
 }
 
-// progress is called before size more bytes are written. Beyond minWork, writing
-// is Work for as long as grantJSON allows.
+// progress is called before size more bytes are written. Beyond minWork, writing is exempt from the CPU limit for as
+// long as grantJSON allows.
 func (w *jsonWriter) progress(size int) {
 	w.vm.checkpoint()
 	if uint64(len(w.buf)) > w.vm.limits.Heap {
@@ -102,7 +101,7 @@ func (w *jsonWriter) progress(size int) {
 	w.reserve(64) // append would grow a large buffer in many small steps
 }
 
-// call calls toJSON or the replacer, which is never Work.
+// call calls toJSON or the replacer, whose time is always charged to the CPU limit.
 func (w *jsonWriter) call(fn goja.Callable, this goja.Value, args ...goja.Value) goja.Value {
 	defer w.vm.setWorking(w.vm.slot.working)
 	w.vm.setWorking(false)
@@ -173,7 +172,7 @@ func (w *jsonWriter) primitive(v goja.Value) bool {
 		w.number(v)
 	case reflect.Bool:
 		w.buf = strconv.AppendBool(w.buf, v.ToBoolean())
-	case reflect.Pointer: // the only primitive that is one
+	case reflect.Pointer: // only a BigInt exports as a pointer
 		w.vm.ThrowType("Do not know how to serialize a BigInt")
 	default:
 		return false // a symbol
@@ -202,10 +201,10 @@ var bigIntType = reflect.TypeFor[*big.Int]()
 
 var (
 	marshaler  = reflect.TypeFor[json.Marshaler]()
-	objectType = reflect.TypeFor[map[string]any]() // what goja exports ordinary objects as
+	objectType = reflect.TypeFor[map[string]any]() // export type of ordinary objects
 )
 
-// object writes an object, or the primitive that it wraps. lazy is nil for other objects than lazy ones.
+// object writes an object, or the primitive that it wraps. lazy is nil unless obj is a lazy value.
 func (w *jsonWriter) object(obj *goja.Object, lazy *lazyJSON) bool {
 	class := obj.ClassName()
 	switch class {
@@ -223,7 +222,7 @@ func (w *jsonWriter) object(obj *goja.Object, lazy *lazyJSON) bool {
 	case "Function":
 		return false
 	}
-	if _, ok := goja.AssertFunction(obj); ok { // a proxy of one
+	if _, ok := goja.AssertFunction(obj); ok { // a callable proxy
 		return false
 	}
 	if t := obj.ExportType(); class != "Date" && t != nil && t != objectType && t != setType && t.Implements(marshaler) { // a Go value
@@ -252,7 +251,7 @@ func (w *jsonWriter) object(obj *goja.Object, lazy *lazyJSON) bool {
 	return true
 }
 
-// enter notes that obj is being written, and throws if it is already.
+// enter marks obj as being written, and throws on a cycle.
 func (w *jsonWriter) enter(obj *goja.Object) {
 	if slices.Contains(w.open, obj) || w.deep[obj] {
 		w.vm.ThrowType("Converting circular structure to JSON")
@@ -332,7 +331,7 @@ func (w *jsonWriter) newline(indent string) {
 	}
 }
 
-// isArray is Array.isArray.
+// isArray implements Array.isArray.
 func isArray(rt *goja.Runtime, obj *goja.Object) bool {
 	for {
 		p, ok := proxyOf(obj)

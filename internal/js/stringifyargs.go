@@ -8,8 +8,7 @@ import (
 	"github.com/dop251/goja"
 )
 
-// newJSONStringify makes JSON.stringify. goja's own can neither be interrupted
-// nor is there an end to what it writes, and takes longer.
+// newJSONStringify creates JSON.stringify. goja's own is uninterruptible, has no output limit, and is slower.
 func (vm *VM) newJSONStringify() goja.Value {
 	return vm.Func("stringify", 3, func(call goja.FunctionCall) goja.Value {
 		w := jsonWriter{vm: vm, gap: vm.jsonGap(call.Argument(2))}
@@ -28,7 +27,7 @@ func (vm *VM) newJSONStringify() goja.Value {
 	})
 }
 
-// selectKeys takes the keys to write from an array.
+// selectKeys reads the keys to write from a replacer array.
 func (w *jsonWriter) selectKeys(list *goja.Object) {
 	w.selected = true
 	w.vm.capLength("JSON.stringify", list)
@@ -46,7 +45,7 @@ func (w *jsonWriter) selectKeys(list *goja.Object) {
 	}
 }
 
-// isKey reports whether v names a property in a list of them: strings and numbers do.
+// isKey reports whether v is a valid entry of a replacer array: a string or a number.
 func isKey(v goja.Value) bool {
 	switch v := v.(type) {
 	case nil:
@@ -60,10 +59,10 @@ func isKey(v goja.Value) bool {
 	return t != nil && (t.Kind() == reflect.Int64 || t.Kind() == reflect.Float64)
 }
 
-// maxJSONGap is how many characters one level may be indented by.
+// maxJSONGap is the maximum indentation per level, in characters.
 const maxJSONGap = 10
 
-// jsonGap returns what the third argument of JSON.stringify means.
+// jsonGap converts the space argument of JSON.stringify to an indentation string.
 func (vm *VM) jsonGap(v goja.Value) string {
 	if obj, ok := v.(*goja.Object); ok {
 		switch obj.ClassName() {

@@ -25,7 +25,7 @@ type timer struct {
 type timers struct {
 	list  []timer
 	last  int64
-	clock *time.Timer // one for all, made on first use
+	clock *time.Timer // shared by all timers; created on first use
 }
 
 // maxTimers is how many timers a call may have at a time.
@@ -33,7 +33,7 @@ const maxTimers = 10000
 
 func (t *timers) len() int { return len(t.list) }
 
-// add inserts a timer behind those that are due at the same time.
+// add inserts a timer after those that are due at the same time.
 func (t *timers) add(e timer) int64 {
 	t.last++
 	e.id = t.last
@@ -99,8 +99,8 @@ func (t *timers) reset() {
 	}
 }
 
-// uncaught handles an error out of a callback that the script's own code does
-// not wait for: an exception is logged, anything worse fails the run.
+// uncaught handles an error from a callback that the script does not await. An exception is logged; an error that kills
+// the VM fails the run.
 func (vm *VM) uncaught(err error, msg string) {
 	e := vm.failure(err, Throw)
 	if vm.dead {
@@ -121,8 +121,8 @@ func (vm *VM) complete(fn func()) {
 	}
 }
 
-// newTimer returns a function that makes timers. delay says whether the second
-// argument is a delay in milliseconds.
+// newTimer returns a factory for setTimeout or a similar function. If delay is set, that function's second argument is
+// a delay in milliseconds.
 func newTimer(name string, delay, repeat bool) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
@@ -164,7 +164,7 @@ func newClearTimer(name string) func(*VM) goja.Value {
 	}
 }
 
-// milliseconds converts a delay; what is no number or negative is 0.
+// milliseconds converts a delay to a duration. NaN and negative values become 0.
 func milliseconds(v goja.Value) time.Duration {
 	ms := v.ToFloat()
 	if !(ms > 0) {

@@ -9,9 +9,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// VM is a goja runtime with a program loaded. It belongs to one goroutine at a
-// time: whoever got it from the pool, until it is put back. Only the functions
-// that Pending returns may be called from elsewhere.
+// VM is a goja runtime with a program loaded. It belongs to the goroutine that got it from the pool, until it is put
+// back. Only the functions that Pending returns may be called from other goroutines.
 type VM struct {
 	scriptMemory
 
@@ -34,62 +33,60 @@ type VM struct {
 
 	own       context.Context // derived from ctx on demand, with the time limit
 	cancel    context.CancelCauseFunc
-	deadline  *time.Timer // ends own
+	deadline  *time.Timer // cancels own
 	streaming bool        // the call has sent a part of a response since its stretch began
 	bodies    *Bodies     // nil until the call buffers a body that may be large
 	turn      *time.Timer // ends the call's turn to process a large body; nil without one
 	share     *share      // of the route that has borrowed the VM
 
 	nested    int  // calls that limitDepth counts
-	jsonDepth int  // of what is being written as JSON, or revived
-	typed     bool // what typed arrays have in common is limited
+	jsonDepth int  // nesting depth of the current stringify or revive
+	typed     bool // capTypedArrays has run
 	uses      int
 	idleSince time.Time
-	exceeded  string      // the limit of a match for which it was interrupted
+	exceeded  string      // the match limit that caused the interrupt
 	halt      atomic.Bool // it was interrupted
-	data      []byte      // of a program that is tried; see Program.Data
+	data      []byte      // set by a program's first run; see Program.Data
 	abandoned bool        // the top level has left timers or work behind
 	dead      bool        // interrupted, overflowed or panicked: must not run again
 }
 
 // scriptMemory has the fields of a VM that refer to the runtime, and so to everything that its script has allocated.
 type scriptMemory struct {
-	rt       *goja.Runtime
-	hooks    []goja.Callable // by bit; nil where the entry has none
-	values   map[any]any
-	original *goja.Object      // goja's own global object
-	regex    *goja.Object      // RegExp, once regular expressions are used
-	written  *writtenRegex     // nil until there is one that goja does not know as it is written
-	curtains []*curtain        // of the objects with guarded built-ins
-	held     []*weakRef        // whose targets the running call has seen
-	joining  []*goja.Object    // arrays that are being joined
-	interned map[string]string // keys of JSON objects
-	json     *jsonState        // nil until JSON is parsed or written
-	causes   []cause           // Go errors that this call has seen as objects
-	rejected []*goja.Promise   // rejected without a handler, in this call
-	context  *asyncContext     // nil until a script sets one
-	args     [4]goja.Value
+	rt           *goja.Runtime
+	hooks        []goja.Callable // by bit; nil where the entry has none
+	values       map[any]any
+	original     *goja.Object      // goja's own global object
+	regex        *goja.Object      // RegExp, once regular expressions are used
+	written      *writtenRegex     // nil until a regular expression is translated
+	lazyBuiltins []*lazyBuiltins   // one per object with limited built-ins
+	held         []*weakRef        // whose targets the running call has seen
+	joining      []*goja.Object    // arrays that are being joined
+	interned     map[string]string // keys of JSON objects
+	json         *jsonState        // nil until JSON is parsed or written
+	causes       []cause           // Go errors that this call has seen as objects
+	rejected     []*goja.Promise   // rejected without a handler, in this call
+	context      *asyncContext     // nil until a script sets one
+	args         [4]goja.Value
 }
 
-// Runtime returns the goja runtime. While a script is running, its RunString and
-// RunScript panic as eval does: scripts compile nothing from strings. Host code
-// that needs a piece of JavaScript compiles it once per process with
-// goja.Compile, and calls RunProgram.
+// Runtime returns the goja runtime. While a script is running, its RunString and RunScript panic as eval does, because
+// code generation from strings is disabled. Host code that needs JavaScript should compile it once per process with
+// goja.Compile and call RunProgram.
 func (vm *VM) Runtime() *goja.Runtime { return vm.rt }
 
 // Limits returns the limits of the VM's pool, with defaults filled in.
 func (vm *VM) Limits() Limits { return vm.limits }
 
-// Member reports whether the hook with that number was found under one of the
-// names of Options.Members, and may thus have other parameters.
+// Member reports whether the hook at that index was found under a name from Options.Members, and so may have a
+// different signature.
 func (vm *VM) Member(hook int) bool { return vm.member&(1<<hook) != 0 }
 
-// Logger returns where the console of this VM goes.
+// Logger returns the logger that receives this VM's console output.
 func (vm *VM) Logger() *zap.Logger { return vm.log }
 
-// Scope returns what the running call was given in Start; nil while the top
-// level runs, after the call has ended, and while code of an earlier call runs
-// because this one has settled a promise that the earlier one waits for.
+// Scope returns the scope passed to Start. It returns nil while the top level runs, after the call has ended, and
+// during a continuation of an earlier call whose promise this call has settled.
 func (vm *VM) Scope() any {
 	if vm.foreign {
 		return nil
@@ -97,9 +94,8 @@ func (vm *VM) Scope() any {
 	return vm.scope
 }
 
-// Call returns the number of the running call on this VM, from 1, or 0 where
-// Scope returns nil because no call is running. A host object that remembers
-// the number of the call that made it can tell that this call has ended.
+// Call returns the 1-based sequence number of the running call on this VM, or 0 outside a call and during a
+// continuation of an earlier one. A host object can store it to detect that the call that created it has ended.
 func (vm *VM) Call() uint64 {
 	if !vm.active || vm.foreign {
 		return 0
@@ -107,9 +103,8 @@ func (vm *VM) Call() uint64 {
 	return vm.call
 }
 
-// Context returns the context of the running call. It ends with the call, when
-// the time limit has passed and when the caller's context ends. Outside of a
-// call it is a context that has ended.
+// Context returns the context of the running call. It is canceled when the call ends or times out, or the caller's
+// context is done. Outside a call, it returns a canceled context.
 func (vm *VM) Context() context.Context {
 	if !vm.active {
 		return ended
@@ -148,16 +143,15 @@ func (vm *VM) Progress(yielded bool) {
 	}
 }
 
-// ended is a context that is done.
+// ended is a canceled context.
 var ended = func() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx
 }()
 
-// Value returns the value stored under key on this VM, made on first use. Host
-// packages keep prototypes, method objects and interned keys in it; keys
-// should be of a type of their own, as with context.WithValue.
+// Value returns the value stored under key on this VM, creating it on first use. Host packages store prototypes, method
+// objects and interned keys here. As with context.WithValue, keys should have a private type.
 func (vm *VM) Value(key any, make func(*VM) any) any {
 	if v, ok := vm.values[key]; ok {
 		return v
@@ -170,8 +164,7 @@ func (vm *VM) Value(key any, make func(*VM) any) any {
 	return v
 }
 
-// Func returns a native function. Each costs 0.75 KiB, so it should be made
-// once per VM and on demand; see Value.
+// Func returns a native function. Each costs 0.75 KiB, so create it on demand and once per VM; see Value.
 func (vm *VM) Func(name string, arity int, fn func(goja.FunctionCall) goja.Value) *goja.Object {
 	f := vm.rt.ToValue(fn).(*goja.Object)
 	_ = f.DefineDataProperty("name", vm.rt.ToValue(name), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)

@@ -8,19 +8,17 @@ import (
 )
 
 const (
-	// tick is how often the watchdog looks at the scripts that are running.
+	// tick is the interval at which the watchdog inspects running scripts.
 	tick = 5 * time.Millisecond
-	// linger is how long it goes on when none is.
+	// linger is how long it keeps ticking after the last script has stopped.
 	linger = time.Second
 )
 
-// watchdog interrupts scripts that break their limits. It ticks only while
-// scripts are running, and for linger afterwards; between the ticks it has no
-// goroutine.
+// watchdog interrupts scripts that exceed their limits. It ticks only while scripts are running, and for linger
+// afterwards; between ticks it has no goroutine.
 //
-// Entering and leaving a script costs two atomic writes and two reads: no clock
-// is read. What a script has used is what was charged to it at the ticks that
-// found it running; see share.
+// Entering and leaving a script costs two atomic writes and two reads, and reads no clock. A script's CPU time is the
+// sum of the charges at the ticks that found it running; see share.
 type watchdog struct {
 	ticks   atomic.Int64 // counts the ticks
 	running atomic.Bool  // whether it ticks
@@ -33,9 +31,9 @@ type watchdog struct {
 	mu    sync.Mutex
 	slots []*slot
 	timer *time.Timer
-	idle  time.Duration // for how long no script was seen
+	idle  time.Duration // time since a script was last seen
 	last  clocks        // of the last tick
-	left  time.Duration // of the slice that a script has in this turn
+	left  time.Duration // remainder of a script's slice in this scheduler round
 	heap  heapReader
 }
 
@@ -59,7 +57,7 @@ func (w *watchdog) remove(s *slot) {
 	w.mu.Unlock()
 }
 
-// wake makes the watchdog tick, unless it does.
+// wake starts the watchdog if it is stopped.
 func (w *watchdog) wake() {
 	if !w.running.Load() {
 		w.start()
@@ -75,7 +73,7 @@ func (w *watchdog) start() {
 	}
 	w.idle, w.last = 0, w.readClocks()
 	w.readHeap()
-	w.running.Store(true) // only now, because whoever sees it uses the reading
+	w.running.Store(true) // set last: a goroutine that sees it uses the heap reading
 	if w.timer == nil {
 		w.timer = time.AfterFunc(tick, w.tick)
 	} else {
@@ -83,7 +81,6 @@ func (w *watchdog) start() {
 	}
 }
 
-// tick looks at the scripts.
 func (w *watchdog) tick() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -114,8 +111,8 @@ func (w *watchdog) readHeap() heapSize {
 	return size
 }
 
-// look charges every script that is running for the time since the last tick and
-// inspects it, and reports whether there was one. w.mu is held.
+// look charges each running script for the time since the last tick and inspects it. It reports whether any was
+// running. w.mu is held.
 func (w *watchdog) look(now clocks, heap heapSize) bool {
 	running := 0
 	for _, s := range w.slots {
@@ -126,7 +123,7 @@ func (w *watchdog) look(now clocks, heap heapSize) bool {
 	share := w.share(now, running)
 	w.ticks.Add(1)
 	w.parallel.Store(int64(min(running, now.processors)))
-	// Goroutines that queue for a processor allocate in their turn. Those that have one may be the collector's.
+	// Runnable goroutines also allocate when they are scheduled. Running ones may belong to the garbage collector.
 	suspects := max(running, now.wanted-now.processors+1)
 	for _, s := range w.slots {
 		if stretch := s.stretch.Load(); stretch > 0 {

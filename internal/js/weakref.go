@@ -9,7 +9,7 @@ import (
 // weakRef is a WeakRef. It has no properties.
 type weakRef struct {
 	target weak.Pointer[goja.Object]
-	held   *goja.Object // the target, until the call ends that has seen it: the standard wants that
+	held   *goja.Object // keeps the target alive until the call ends, as ECMA-262 requires
 }
 
 func (*weakRef) Get(string) goja.Value       { return nil }
@@ -26,8 +26,8 @@ func (vm *VM) hold(ref *weakRef, target *goja.Object) {
 	}
 }
 
-// letGo is called when a call ends.
-func (vm *VM) letGo() {
+// releaseWeakRefs drops the strong references to WeakRef targets when a call ends.
+func (vm *VM) releaseWeakRefs() {
 	for _, ref := range vm.held {
 		ref.held = nil
 	}

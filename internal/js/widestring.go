@@ -9,21 +9,21 @@ import (
 	"github.com/dop251/goja"
 )
 
-// Strings of JavaScript may have halves of surrogate pairs, which UTF-8 has no place
-// for: slice leaves them where it cuts an emoji. Where they must not get lost, they are
-// encoded as if they were characters of their own (WTF-8); such a string is called wide here.
+// JavaScript strings may contain lone surrogates, which UTF-8 cannot encode: slice leaves them when it cuts an emoji.
+// Where they must be preserved, they are encoded like ordinary code points (WTF-8). This package calls such a string
+// wide, and a lone surrogate a half.
 
 const (
-	halfByte = 0xed // that an encoded half begins with, as do characters of Korean
+	halfByte = 0xed // first byte of an encoded surrogate, and of some Hangul syllables
 	halfLen  = 3
 )
 
-// writeHalf encodes half of a surrogate pair.
+// writeHalf encodes a lone surrogate.
 func writeHalf(b *strings.Builder, c rune) {
 	b.Write([]byte{halfByte, 0x80 | byte(c>>6&0x3f), 0x80 | byte(c&0x3f)})
 }
 
-// halfAt returns the half of a surrogate pair at text[i], or 0.
+// halfAt returns the lone surrogate at text[i], or 0.
 func halfAt(text string, i int) rune {
 	if i+halfLen > len(text) || text[i] != halfByte || text[i+1] < 0xa0 {
 		return 0
@@ -31,7 +31,7 @@ func halfAt(text string, i int) rune {
 	return 0xd000 | rune(text[i+1]&0x3f)<<6 | rune(text[i+2]&0x3f)
 }
 
-// hasHalf reports whether a wide string is one that UTF-8 has no place for.
+// hasHalf reports whether a WTF-8 string contains a lone surrogate.
 func hasHalf(text string) bool {
 	for i := strings.IndexByte(text, halfByte); i >= 0 && i < len(text); i++ {
 		if halfAt(text, i) != 0 {
@@ -41,7 +41,7 @@ func hasHalf(text string) bool {
 	return false
 }
 
-// wide returns a string as a wide one.
+// wide encodes s as WTF-8.
 func wide(s goja.String) string {
 	text := s.String()
 	if !strings.ContainsRune(text, utf8.RuneError) {
@@ -58,7 +58,7 @@ func wide(s goja.String) string {
 	return b.String()
 }
 
-// eachCharacter calls f with the characters of a string and with the halves of pairs that stand alone.
+// eachCharacter calls f for each code point of s. half is true for a lone surrogate.
 func eachCharacter(s goja.String, f func(c rune, half bool)) {
 	for i := 0; i < s.Length(); i++ {
 		c := rune(s.CharAt(i))
@@ -95,7 +95,7 @@ func (vm *VM) fromWide(text string) goja.String {
 	return goja.StringFromUTF16(units)
 }
 
-// jsonText returns a JSON text as UTF-8, with the halves of pairs in it escaped.
+// jsonText converts JSON input to UTF-8, escaping lone surrogates.
 func jsonText(s goja.String) string {
 	text := s.String()
 	if !strings.ContainsRune(text, utf8.RuneError) {
@@ -103,7 +103,7 @@ func jsonText(s goja.String) string {
 	}
 	const hex = "0123456789abcdef"
 	var b strings.Builder
-	escaped := false // by a backslash, behind which nothing but ASCII may stand
+	escaped := false // after a backslash, where only ASCII is valid
 	eachCharacter(s, func(c rune, half bool) {
 		if half && !escaped {
 			b.Write([]byte{'\\', 'u', hex[c>>12], hex[c>>8&15], hex[c>>4&15], hex[c&15]})
@@ -115,7 +115,7 @@ func jsonText(s goja.String) string {
 	return b.String()
 }
 
-// properties are functions that take any string as a key. Those of goja for Go take UTF-8.
+// properties holds property operations that accept any string as a key. goja's Go API accepts only UTF-8.
 type properties struct{ get, define, remove, keys goja.Callable }
 
 var propertiesProgram = sync.OnceValue(func() *goja.Program {
@@ -129,7 +129,7 @@ var propertiesProgram = sync.OnceValue(func() *goja.Program {
 
 type propertiesKey struct{}
 
-// properties returns those of this VM, made on first use.
+// properties returns the VM's property operations, created on first use.
 func (vm *VM) properties() properties {
 	return vm.Value(propertiesKey{}, func(vm *VM) any {
 		make, _ := goja.AssertFunction(must(vm.rt.RunProgram(propertiesProgram())))
@@ -149,8 +149,7 @@ func (vm *VM) getWide(o *goja.Object, key string) goja.Value {
 	return o.Get(key)
 }
 
-// defineWide defines a property as an assignment in an object literal does. Not Set: that
-// would call setters of the prototype, __proto__ first of all.
+// defineWide defines a data property, like CreateDataProperty. Set would call inherited setters, notably __proto__.
 func (vm *VM) defineWide(o *goja.Object, key string, v goja.Value) {
 	if hasHalf(key) {
 		must(vm.properties().define(goja.Undefined(), o, vm.fromWide(key), v))
@@ -167,7 +166,7 @@ func (vm *VM) deleteWide(o *goja.Object, key string) {
 	_ = o.Delete(key)
 }
 
-// wideKeys returns what Object.keys does.
+// wideKeys returns Object.keys(o) as WTF-8.
 func (vm *VM) wideKeys(o *goja.Object) []string {
 	keys := o.Keys()
 	for _, key := range keys {

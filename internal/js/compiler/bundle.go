@@ -12,12 +12,12 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// The namespaces of esbuild that modules live in.
+// The esbuild namespaces of modules.
 const (
 	nsUser    = "module"  // sources
 	nsHost    = "host"    // host modules, imported
 	nsHostCJS = "require" // host modules, required
-	nsStub    = "stub"    // modules that are not checked
+	nsStub    = "stub"    // stubs for unresolved imports
 	nsAbsent  = "absent"  // optional modules that do not exist
 )
 
@@ -58,9 +58,8 @@ func newBundler(sources []Source, o Options) *bundler {
 	return b
 }
 
-// bundle runs esbuild. Features that goja lacks are rewritten; the rest is
-// left alone, because what esbuild makes of classes and spread for an older
-// target runs four times slower.
+// bundle runs esbuild. Only features that goja lacks are lowered, because esbuild's lowering of classes and spread for
+// an older target runs four times slower.
 func (b *bundler) bundle() (*bundleOutput, error) {
 	result := api.Build(b.options())
 	if !b.async && slices.ContainsFunc(result.Errors, func(m api.Message) bool { return strings.HasPrefix(m.Text, topLevelAwait) }) {
@@ -152,10 +151,9 @@ func (b *bundler) entryCode() string {
 	return s.String()
 }
 
-// declared returns the code that is appended to the entry module so that plain
-// declarations count as hooks. It neither imports nor exports and hence does not
-// change what kind of module it is. Only names that occur are mentioned, because
-// esbuild would rename the others out of the way.
+// declared returns code to append to the entry module so that plain declarations count as hooks. It has no imports or
+// exports, so it does not change the module's format. It mentions only names that occur in the source, because esbuild
+// would rename the others.
 func (b *bundler) declared(code []byte) string {
 	text := string(code)
 	var s strings.Builder
@@ -184,7 +182,7 @@ func (b *bundler) setup(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsAbsent}, loadAbsent)
 }
 
-// resolve finds the module that a specifier means.
+// resolve resolves an import specifier to a module.
 func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 	if args.Namespace == "file" || args.Namespace == "" { // the entry code
 		return api.OnResolveResult{Path: b.entry.Name, Namespace: nsUser}, nil
@@ -226,8 +224,8 @@ func (b *bundler) has(name string) bool {
 	return ok
 }
 
-// lookup finds a module by specifier: the name itself, with ./ before it, with
-// or without an extension after it, and relative to the folder of the importer.
+// lookup finds a module by specifier: its name, with an optional ./ prefix and an optional extension, or a path
+// relative to the importer's directory.
 func (b *bundler) lookup(spec, importer string) (string, bool) {
 	names := []string{spec}
 	if rest, ok := strings.CutPrefix(spec, "./"); ok {

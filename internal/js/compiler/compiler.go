@@ -34,8 +34,8 @@ type HostModule struct {
 
 // Script is a compiled bundle.
 type Script struct {
-	// Code evaluates to a function of an object, which provides host modules and receives the hooks, and of the
-	// function that checks the result of a concatenation.
+	// Code evaluates to a function with two parameters: an object that provides host modules and receives the hooks,
+	// and a function that checks the result of a concatenation.
 	Code *goja.Program
 	// Files maps the file names in stack traces to module names.
 	Files map[string]string
@@ -47,7 +47,7 @@ type Script struct {
 	UsesHost, UsesRegex, UsesTranslatedRegex bool
 	// UsesBigInt reports whether there is a BigInt literal.
 	UsesBigInt bool
-	// The guards of operators that the runtime must provide; see guardBigInts and guardConcatenation.
+	// The operator checks that the runtime must provide; see guardBigInts and guardConcatenation.
 	UsesShift, UsesPow, UsesConcat bool
 	// Stubbed reports whether an import was replaced with a stub.
 	Stubbed bool
@@ -75,7 +75,7 @@ func Compile(sources []Source, o Options) (*Script, error) {
 	return script, nil
 }
 
-// closingTag is in nearly every source with JSX.
+// closingTag matches nearly every source that contains JSX.
 var closingTag = regexp.MustCompile(`</[\w.>]|/>`)
 
 // compile bundles and compiles. If esbuild fails, it retries as TypeScript with JSX.

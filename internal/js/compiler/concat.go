@@ -5,14 +5,14 @@ import (
 	jstoken "github.com/dop251/goja/token"
 )
 
-// goja's + does not copy long strings: it links them, and allocates the whole result in one step when it is first
-// read. Forty times s += s take no time or memory, and the next s[0] ends the process. So the length of a result is
-// checked wherever it may be the sum of two long strings and may be kept.
+// goja's + does not copy long strings: it builds a rope, and allocates the whole result in one step when it is first
+// read. Forty repetitions of s += s cost no time or memory, and the next s[0] crashes the process. So the length of a
+// result is checked wherever it may join two long strings and may be retained.
 
 // concatParam names the second parameter of the bundle's outermost function, which checks a result and returns it.
 const concatParam = runtimeParam + "concat"
 
-// shortLiteral is the length up to which a string is no larger than the link to it, which the heap limit sees.
+// shortLiteral is the length up to which a string is no larger than its rope node, which the heap limit does count.
 const shortLiteral = 64
 
 // guardConcatenation passes the results of + and += through concatParam, and reports whether there are any.

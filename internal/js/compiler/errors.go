@@ -51,7 +51,7 @@ func (b *bundler) displayName(source string) string {
 	return source
 }
 
-// errors turns esbuild's messages into ours.
+// errors converts esbuild's messages to [*Error] values.
 func (b *bundler) errors(msgs []api.Message) error {
 	var errs []error
 	for _, m := range msgs {
@@ -91,7 +91,7 @@ func (b *bundler) clamp(name string, l *api.Location) (line, column int) {
 	return l.Line, l.Column + 1
 }
 
-// How goja writes a position into a message, and regexp2 the pattern.
+// These match the position in a goja error message, and the reason in a regexp2 one.
 var (
 	compilerPosition = regexp.MustCompile(`^(?:SyntaxError: )?(.*?) at (\S+?):(\d+):(\d+)$`)
 	regexMessage     = regexp.MustCompile("^Invalid regular expression .*error parsing regexp: (.*?) in `")

@@ -7,15 +7,15 @@ import (
 	"github.com/dop251/goja/unistring"
 )
 
-// esbuild renames functions and classes where names of a bundle would collide, and then restores
-// the original name of each:
+// esbuild renames functions and classes whose names would collide in a bundle, and then restores the original name of
+// each:
 //
 //	function a2() {}
 //	__name(a2, "a");
 //	var b = __name(() => {}, "b"), C = class { static { __name(this, "C"); } };
 //
-// Only the first would have another name otherwise. Naming takes time whenever a function is
-// made, so redundant calls are removed, and __name too if none is left.
+// Only the first of these calls has any effect. Setting a name costs time whenever a function is created, so redundant
+// calls are removed, as is __name itself if no call is left.
 
 // nameHelpers are the __name functions of a program: one for each nested bundle.
 type nameHelpers map[unistring.String]*nameHelper

@@ -12,9 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
 )
 
-// noSourceMap is appended to every source. Esbuild reads the file that a
-// sourceMappingURL names, whatever file that is, and the last comment counts;
-// a URL of a scheme that it does not know is ignored.
+// noSourceMap is appended to every source. esbuild reads any file that a sourceMappingURL names, but uses only the last
+// such comment and ignores a URL with an unknown scheme.
 const noSourceMap = "\n//# sourceMappingURL=none:"
 
 func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
@@ -47,8 +46,8 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: loader}, nil
 }
 
-// loadHost makes an ES module of a host module. Each export is a constant that
-// esbuild drops if nothing uses it, so only what a script names is made.
+// loadHost generates an ES module for a host module. Each export is a constant that esbuild drops if it is unused, so
+// only the exports that a script names are created.
 func (b *bundler) loadHost(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	var s strings.Builder
 	hasDefault := false
@@ -67,8 +66,8 @@ func (b *bundler) loadHost(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 }
 
-// loadHostCJS makes a CommonJS module of a host module: an object that makes
-// each export when it is first read, or the default export, if there is one.
+// loadHostCJS generates a CommonJS module for a host module: its default export if it has one, or else an object that
+// creates each export on first read.
 func (b *bundler) loadHostCJS(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	code := fmt.Sprintf("module.exports = %s.host(%q);", runtimeParam, args.Path)
 	if slices.Contains(b.Host[args.Path].Exports, "default") {
@@ -82,8 +81,8 @@ func loadStub(api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 }
 
-// stubCode is a module that has every export, each of which can be called,
-// constructed, extended, iterated over (it is empty) and read like itself.
+// stubCode is a module that has every export. Each can be called, constructed, extended and iterated (as empty), and
+// its properties are stubs too.
 const stubCode = `
 var handler = {
 	get: function (target, key) {

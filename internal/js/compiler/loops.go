@@ -12,11 +12,10 @@ var (
 	emptyFor   = regexp.MustCompile(`for \([^()]*\) ?(?:;|\{\s*\})`)
 )
 
-// positionEmptyLoops gives the loops that have neither a condition nor a body a position.
-// goja knows positions of expressions only, and would say of a script that was
-// interrupted in such a loop that it was at the expression before it, or at none.
+// positionEmptyLoops adds a source position to loops that have a constant condition and no body. goja tracks positions
+// only for expressions, and would report an interrupt in such a loop at the preceding expression, or at none.
 func positionEmptyLoops(program *ast.Program, code string) {
-	if !emptyWhile.MatchString(code) && !emptyFor.MatchString(code) { // which is rare, and the rest takes a while
+	if !emptyWhile.MatchString(code) && !emptyFor.MatchString(code) { // such loops are rare, and the walk is slow
 		return
 	}
 	walk(program, func(node any) {

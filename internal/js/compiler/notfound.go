@@ -36,7 +36,7 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	return api.OnResolveResult{}
 }
 
-// loadAbsent makes a module that throws an error with the code that Node.js uses.
+// loadAbsent generates a module that throws an error with the code that Node.js uses.
 func loadAbsent(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	errorCode, spec, _ := strings.Cut(args.Path, ":")
 	message, err := json.Marshal("Cannot find module '" + spec + "'")

@@ -49,8 +49,7 @@ func FindName(src Source, name string) (line, column int) {
 // superCall matches super() calls, with false positives in comments.
 var superCall = regexp.MustCompile(`super\s*\(`)
 
-// superCalls returns where a module calls super, as goja writes positions: columns
-// count UTF-16 units.
+// superCalls returns the positions of a module's super calls in goja's format: columns count UTF-16 code units.
 func superCalls(src Source) []string {
 	var list []string
 	rest, line, column := src.Code, 1, 1

@@ -5,19 +5,17 @@ import (
 	"strings"
 )
 
-// The bounds of a source. Parsers are recursive, and a Go stack that is full
-// ends the process: esbuild's is at 250,000 open brackets, goja's at 500,000.
-// Long before, some constructs take time that grows with the square or the
-// cube of their length.
+// Limits on a source. The parsers are recursive, and a Go stack overflow crashes the process: esbuild overflows at
+// 250,000 open brackets, goja at 500,000. Long before that, some constructs take quadratic or cubic time.
 const (
-	maxNesting = 500       // brackets inside of each other
+	maxNesting = 500       // nested brackets
 	maxChain   = 10000     // operators, calls, members or commas in one expression
 	maxArrows  = 200       // a => b => c => …, or class extends class extends …
-	maxDeep    = 20000     // of all of these together, around one place
+	maxDeep    = 20000     // all of these combined, at any one position
 	maxSquares = 100000000 // sum of the squares of the lengths of chains: about a second
 	maxCubes   = 500000000 // sum of the cubes of the lengths of runs of arrows: about a second
 	maxForks   = 16        // tokenizations of a source in which slashes are ambiguous
-	maxGroups  = 200       // groups inside of each other in a regular expression
+	maxGroups  = 200       // nested groups in a regular expression
 )
 
 // Precheck rejects a source that would exhaust the stack or the time of a parser. It runs in linear time.
@@ -45,7 +43,7 @@ func Precheck(src Source) error {
 type frame struct {
 	sequence bool // commas here join expressions, they do not separate elements
 	labelled bool // the current element has a colon of its own, as in an object
-	ternary  int  // question marks that still wait for their colon
+	ternary  int  // question marks without a colon yet
 	ops      int  // in the current expression
 	arrows   int
 	elses    int // in the current statement
@@ -199,7 +197,7 @@ func (r *branch) closeBracket() {
 // isTemplate reports whether the token is a template, which after an operand is an argument.
 func (r *branch) isTemplate() bool { return r.src[r.start] == '`' }
 
-// startsStatement reports whether a keyword after an operand begins something new.
+// startsStatement reports whether a keyword after an operand begins a new statement.
 func (r *branch) startsStatement() bool {
 	switch r.text {
 	case "in", "instanceof", "of", "as", "satisfies", "is", "extends", "else", "infer", "keyof", "asserts", "readonly", "unique":

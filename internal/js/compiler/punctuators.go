@@ -115,7 +115,7 @@ func (s *scanner) punctuator(c byte) {
 	}
 }
 
-// operators are those of more than one character, the longest first.
+// operators lists the multi-character operators, longest first.
 var operators = [...]string{
 	">>>=", "===", "!==", "**=", "<<=", ">>=", ">>>", "&&=", "||=", "==", "!=", "<=", ">=", "&&", "||", "**", "<<", ">>",
 	"+=", "-=", "*=", "%=", "&=", "|=", "^=",

@@ -46,7 +46,7 @@ func walkValue(v reflect.Value, f func(node any)) {
 			return // positions of the parser
 		}
 		for i := range v.NumField() {
-			if f0 := v.Type().Field(i); f0.IsExported() && f0.Name != "DeclarationList" { // which repeats what is in the body
+			if f0 := v.Type().Field(i); f0.IsExported() && f0.Name != "DeclarationList" { // it duplicates nodes of the body
 				walkValue(v.Field(i), f)
 			}
 		}
@@ -95,7 +95,7 @@ func (p *Script) guardBigInts(program *ast.Program) {
 		return &ast.DotExpression{Left: &ast.Identifier{Name: runtimeParam}, Identifier: ast.Identifier{Name: unistring.String(name)}}
 	}
 	shift := func(left, right ast.Expression) ast.Expression {
-		if isNumber(left) || isNumber(right) { // then it fails unless both are
+		if isNumber(left) || isNumber(right) { // the shift then throws unless both are numbers
 			return right
 		}
 		p.UsesShift = true
@@ -130,7 +130,7 @@ func (p *Script) guardBigInts(program *ast.Program) {
 	})
 }
 
-// isNumber reports whether an expression is a number and no BigInt, unless it throws.
+// isNumber reports whether an expression always yields a Number, never a BigInt, if it does not throw.
 func isNumber(e ast.Expression) bool {
 	switch e := e.(type) {
 	case *ast.NumberLiteral:

@@ -13,7 +13,7 @@ const (
 	tokOperand        // identifier, number, string, template without substitutions, regular expression
 	tokKeyword        // a word that begins or joins something: typeof, in, if, class, async, …
 	tokOperator       // any punctuator that is not one of the following
-	tokPostfix        // ++, --, and ! after an operand: leaves things as they are
+	tokPostfix        // ++, --, and ! after an operand: keeps the operand state
 	tokArrow
 	tokOpen  // ( [ { and the ${ of a template
 	tokClose // ) ] } and the } that ends a substitution
@@ -23,8 +23,7 @@ const (
 	tokQuestion
 )
 
-// keywords are the words that do not end an expression. Some of them may also
-// be names; a slash after those can be either thing.
+// keywords are the words that do not end an expression. Some may also be identifiers; a slash after those is ambiguous.
 var keywords = func() map[string]bool {
 	m := map[string]bool{} // value: always a keyword
 	for w := range strings.FieldsSeq("await case class delete do else extends for function if in instanceof new return throw typeof void while with const var import export default enum") {
@@ -37,13 +36,12 @@ var keywords = func() map[string]bool {
 	return m
 }()
 
-// scanner splits a source into tokens well enough to count them. It never
-// fails: what does not lex ends somewhere, and a parser will say so later.
+// scanner tokenizes a source well enough to count tokens. It never fails: invalid input is consumed somehow, and the
+// parser reports it later.
 //
-// JavaScript cannot be split without being parsed, because a slash may divide
-// or begin a regular expression. Where the previous token decides that, it
-// decides here; where it does not and it matters, fork is set and the checks
-// look at both.
+// JavaScript cannot be tokenized without parsing, because a slash may be a division or begin a regular expression. The
+// scanner decides by the previous token where it can. Where it cannot and the choice matters, it sets fork, and
+// Precheck follows both readings.
 type scanner struct {
 	src string
 	pos int
@@ -62,7 +60,7 @@ type scanner struct {
 	control   []bool // for each open bracket: ( of if, while, for, with
 	tmpl      []bool // for each open bracket: ${
 
-	fork *scanner // where a slash may be either: the scanner that takes it the other way
+	fork *scanner // at an ambiguous slash, the scanner for the other reading
 }
 
 func (s *scanner) clone() *scanner {
@@ -158,8 +156,8 @@ func lineEnd(s string) int {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// isWordByte reports whether c begins or continues an identifier; a backslash
-// there begins an escape, and bytes of other scripts are all taken for letters.
+// isWordByte reports whether c begins or continues an identifier. A backslash begins an escape, and all non-ASCII bytes
+// count as letters.
 func isWordByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || c == '_' || c == '$' || c == '#' || c == '@' || c == '\\' || c >= utf8.RuneSelf
 }
@@ -184,7 +182,7 @@ func (s *scanner) word() {
 	}
 }
 
-// atUnicodeSpace reports whether a space or line end outside of ASCII is next.
+// atUnicodeSpace reports whether the next character is a non-ASCII space or line terminator.
 func (s *scanner) atUnicodeSpace() bool {
 	r, _ := utf8.DecodeRuneInString(s.src[s.pos:])
 	switch r {
@@ -219,7 +217,7 @@ func (s *scanner) alnum() {
 	}
 }
 
-// str skips a string, which ends with its line at the latest.
+// str skips a string literal. An unterminated one ends at the end of the line.
 func (s *scanner) str(quote byte) {
 	for s.pos++; s.pos < len(s.src); s.pos++ {
 		switch s.src[s.pos] {

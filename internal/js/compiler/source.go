@@ -12,9 +12,8 @@ import (
 // Lang is the language of a source.
 type Lang uint8
 
-// The languages. The zero value is TypeScript, which is also the right choice
-// for most JavaScript; the difference is in files that only parse as one of
-// the two, such as generics calls or JSX-like comparisons.
+// The languages. The zero value is TypeScript, which also suits most JavaScript. The choice matters only for syntax
+// that the two parse differently, such as generic calls or JSX-like comparisons.
 const (
 	TypeScript Lang = iota
 	JavaScript
@@ -28,14 +27,14 @@ func (l Lang) String() string {
 	return "typescript"
 }
 
-// Source is one module: its name, language and text. A Source is not changed
-// by this package, and must not be changed while it is in use.
+// Source is one module: its name, language and code. This package does not modify a Source, and the caller must not
+// while it is in use.
 type Source struct {
 	// Name is how other modules import it, for example "auth", "lib/util" or "auth.ts".
 	Name string
-	// Lang is how Code is read. Default: TypeScript.
+	// Lang is the language of Code. Default: TypeScript.
 	Lang Lang
-	// Code is the text, UTF-8, at most MaxSource bytes.
+	// Code is the UTF-8 source code, at most MaxSource bytes.
 	Code []byte
 }
 
@@ -55,7 +54,7 @@ func (s Source) File() string {
 
 func (s Source) isJSON() bool { return strings.EqualFold(path.Ext(s.Name), ".json") }
 
-// sourceExt returns the extension of name if it is one of a script.
+// sourceExt returns the extension of name if it is a JavaScript or TypeScript extension, or "".
 func sourceExt(name string) string {
 	switch ext := path.Ext(name); strings.ToLower(ext) {
 	case ".ts", ".js", ".mts", ".mjs", ".cts", ".cjs", ".tsx", ".jsx":

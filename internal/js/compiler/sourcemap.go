@@ -8,10 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
 )
 
-// fixSourceMap prepares esbuild's map for goja: it renames the sources, and
-// shifts the columns. Maps count columns from 0, but goja looks positions up
-// with columns counted from 1 and hands out those of the map as they are, so
-// that both must be one more for people to see what their editor shows.
+// fixSourceMap prepares esbuild's map for goja: it renames the sources and shifts the columns. Source map columns are
+// 0-based, but goja looks up 1-based columns and returns the map's unchanged, so both must be incremented to match what
+// an editor shows.
 func fixSourceMap(data []byte, rename func(string) string) ([]byte, error) {
 	var m sourcemap.Map
 	if err := json.Unmarshal(data, &m); err != nil {
@@ -28,9 +27,8 @@ func fixSourceMap(data []byte, rename func(string) string) ([]byte, error) {
 	return json.Marshal(m)
 }
 
-// shiftColumns adds one to all columns, generated and original. Columns are
-// stored as differences: the generated one starts anew on each line, the
-// original one runs through the whole map.
+// shiftColumns adds one to all generated and original columns. Columns are delta-encoded: the generated one resets on
+// each line, and the original one carries through the whole map.
 func shiftColumns(mappings string) (string, error) {
 	var b strings.Builder
 	b.Grow(len(mappings) + len(mappings)/8)

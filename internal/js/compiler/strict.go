@@ -9,19 +9,19 @@ import (
 	"github.com/dop251/goja/unistring"
 )
 
-// esbuild writes a bundle as one function, in which ES modules stand side by side and
-// every CommonJS module, as which plain scripts count too, is a method of its own:
+// esbuild emits a bundle as one function. ES modules are inlined in it, and each CommonJS module or plain script
+// becomes a method:
 //
 //	(() => { var require_a = __commonJS({ "module:a"(exports, module) {…} }); …; var b = 1 })()
 //
-// ES modules are always strict, others only if they say so, which their methods then
-// still do. But what is inside of a strict function is strict. So the methods that are
-// not are moved out of it, together with the variables through which they reach the rest:
+// ES modules are always strict; the others only if they have the directive, which their methods keep. But all code
+// inside a strict function is strict, so the sloppy methods are moved out of it, together with the variables that they
+// share with the rest:
 //
 //	var init_c, sloppy = [{ "module:a"(exports, module) {…} }];
 //	(() => { "use strict"; var require_a = __commonJS(sloppy[0]); …; var b = 1 })()
 //
-// Nothing is evaluated in another order, and all keeps its position.
+// Evaluation order and source positions are unchanged.
 
 // makeStrict puts the ES modules of a bundle in strict mode. code is the text of the program.
 func makeStrict(program *ast.Program, code string) error {
@@ -41,7 +41,7 @@ func makeStrict(program *ast.Program, code string) error {
 	return nil
 }
 
-// sloppyName is the variable that has the methods which are not strict.
+// sloppyName is the variable that holds the sloppy-mode methods.
 const sloppyName = runtimeParam + "sloppy"
 
 // bundleFunctions returns the banner's wrapper function and esbuild's IIFE inside it.
@@ -56,7 +56,7 @@ func bundleFunctions(program *ast.Program) (outer *ast.FunctionLiteral, inner *a
 		switch s := outer.Body.List[0].(type) {
 		case *ast.ExpressionStatement:
 			call = s.Expression
-		case *ast.ReturnStatement: // of a bundle that awaits something
+		case *ast.ReturnStatement: // with top-level await
 			call = s.Argument
 		}
 		if call, ok := call.(*ast.CallExpression); ok {

@@ -1,6 +1,5 @@
-// Package host lists what scripts can import and use beyond the language: the
-// modules "dgate/…" and the globals, each a package below this one. It holds
-// nothing but the list; a new module is a package and a line here.
+// Package host lists the APIs that scripts get beyond the language: the "dgate/…" modules and the globals. Each is
+// implemented in a subpackage; to add one, create a package and list it here.
 package host
 
 import (
@@ -36,17 +35,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// Deps are the parts of the process that modules work with.
+// Deps are the dependencies of the host modules.
 type Deps struct {
 	// Fetch makes the requests of scripts.
 	Fetch *fetch.Client
-	// Documents is what "dgate/state" reads and writes.
+	// Documents backs "dgate/state".
 	Documents state.Store
-	// Secrets is what "dgate/secret" reads.
+	// Secrets backs "dgate/secret".
 	Secrets secret.Source
-	// Cache is what "dgate/storage" keeps.
+	// Cache backs "dgate/storage".
 	Cache *storage.Cache
-	// Limiter is what "dgate/limit" counts with.
+	// Limiter backs "dgate/limit".
 	Limiter *ratelimit.Limiter
 }
 

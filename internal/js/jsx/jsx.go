@@ -1,4 +1,4 @@
-// Package jsx tells esbuild what JSX stands for in files that say so in comments.
+// Package jsx selects esbuild's JSX runtime from the pragma comments in a file.
 package jsx
 
 import (
@@ -8,8 +8,8 @@ import (
 
 var pragma = regexp.MustCompile(`@jsx(ImportSource)?\s+\S`)
 
-// Runtime returns what to append to a source: the comment that esbuild wants beside those which name a
-// function, /** @jsx h */, or a package, /** @jsxImportSource preact */. It is "" if there is none.
+// Runtime returns the @jsxRuntime comment to append to a source, which esbuild needs alongside /** @jsx h */ or /**
+// @jsxImportSource preact */. It returns "" if none is needed.
 func Runtime(code string) string {
 	if !strings.Contains(code, "@jsx") || strings.Contains(code, "@jsxRuntime") {
 		return ""

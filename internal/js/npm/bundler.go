@@ -14,7 +14,7 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// The namespaces of esbuild for what is no file.
+// The esbuild namespaces of virtual modules.
 const (
 	nsRequired = "required" // modules of the engine that a package requires
 	nsMissing  = "missing"  // modules of Node.js that the engine lacks
@@ -48,7 +48,7 @@ func newBundler(f File) *bundler {
 	return b
 }
 
-// build makes a bundle of the code with extra behind it.
+// build bundles the code with extra appended.
 func (b *bundler) build(extra string) (*output, error) {
 	b.extra = extra
 	b.watch(b.Path)
@@ -105,8 +105,8 @@ func (b *bundler) setup(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsMissing}, loadMissing)
 }
 
-// watch passes a file to Watch, with the files that configure how it is bundled. The package.json of an installed
-// package stands for all its files.
+// watch passes a file to Watch, along with the configuration files that affect it. For an installed package, it watches
+// only the package.json.
 func (b *bundler) watch(file string) {
 	if b.Watch == nil {
 		return
@@ -121,14 +121,14 @@ func (b *bundler) watch(file string) {
 		if _, done := b.watched.LoadOrStore(dir, true); done {
 			return
 		}
-		bases, _ := filepath.Glob(filepath.Join(dir, "tsconfig.*.json")) // it fails only if dir is no valid pattern
+		bases, _ := filepath.Glob(filepath.Join(dir, "tsconfig.*.json")) // fails only if dir is an invalid pattern
 		for _, path := range append(bases, filepath.Join(dir, "tsconfig.json"), filepath.Join(dir, "package.json")) {
 			b.Watch(path)
 		}
 	}
 }
 
-// errors are those of esbuild, with what else would help.
+// errors converts esbuild's messages to errors, with hints.
 func (b *bundler) errors(messages []api.Message) error {
 	var errs []error
 	for _, m := range messages[:min(len(messages), 5)] {
@@ -161,7 +161,7 @@ func (b *bundler) unresolved(quoted string, m api.Message) string {
 	return subject + " is not installed"
 }
 
-// metafile is the part of esbuild's report that is read here.
+// metafile is the subset of esbuild's metafile that this package uses.
 type metafile struct {
 	Inputs map[string]struct {
 		Format string `json:"format"`
@@ -174,10 +174,10 @@ type metafile struct {
 	} `json:"outputs"`
 }
 
-// format is that of a file: esm, cjs or neither.
+// format returns the module format of a file: "esm", "cjs" or "".
 func (m *metafile) format(file string) string { return m.Inputs[filepath.Base(file)].Format }
 
-// exports are the names that the bundle exports.
+// exports returns the names that the bundle exports.
 func (m *metafile) exports() (names []string) {
 	for _, out := range m.Outputs {
 		names = append(names, out.Exports...)
@@ -185,7 +185,7 @@ func (m *metafile) exports() (names []string) {
 	return names
 }
 
-// inputs has the files of the bundle, and how much of it each is.
+// inputs returns the number of bytes that each file contributes to the bundle.
 func (m *metafile) inputs() map[string]int {
 	sizes := map[string]int{}
 	for _, out := range m.Outputs {

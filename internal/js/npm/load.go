@@ -114,10 +114,10 @@ func (b *bundler) position(l *api.Location) (line, column int) {
 // script matches the names of files that a tsconfig.json can affect.
 var script = regexp.MustCompile(`(?i)\.([cm]?ts|[jt]sx)$`)
 
-// textual finds files that esbuild reads as text.
+// textual matches the names of files that esbuild reads as text.
 var textual = regexp.MustCompile(`(?i)\.([cm]?[jt]s|[jt]sx|json|txt|css)$`)
 
-// loader tells how a file is read. JavaScript may have JSX whatever it is called.
+// loader returns the esbuild loader for a file. Any JavaScript file may contain JSX.
 func loader(path string) api.Loader {
 	switch ext := strings.ToLower(filepath.Ext(path)); {
 	case ext == ".tsx":
@@ -128,13 +128,13 @@ func loader(path string) api.Loader {
 	return api.LoaderTS
 }
 
-// hasJSX tells whether a file is of a language with JSX.
+// hasJSX reports whether a file has a JSX extension.
 func hasJSX(path string) bool {
 	ext := strings.ToLower(filepath.Ext(path))
 	return ext == ".tsx" || ext == ".jsx"
 }
 
-// loadMissing makes a module of Node.js that the engine lacks.
+// loadMissing generates a stub for a Node.js module that the engine lacks.
 func loadMissing(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	code := fmt.Sprintf(missing, args.Path, globalMembers[args.Path])
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
@@ -147,8 +147,8 @@ var globalMembers = map[string]string{
 	"perf_hooks": "performance",
 }
 
-// missing is a module that the engine lacks. Packages often import what they use only in some cases,
-// or only on Node.js, so it fails when one of its functions is called.
+// missing is the stub for a module that the engine lacks. Packages often import modules that they use only in some
+// cases, or only on Node.js, so the stub throws only when one of its functions is called.
 const missing = `
 const absent = (what) => function () { throw new Error(what + " of Node.js is not available here"); };
 const get = (target, name) => {

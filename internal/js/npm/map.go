@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
 )
 
-// smallMap is a source map as it is stored with a module. Of packages it has lines, and no columns:
-// with them it would be as large as the code.
+// smallMap reduces a source map for storage with a module. For packages it keeps only line mappings: with columns, the
+// map would be as large as the code.
 func smallMap(data []byte) (*sourcemap.Map, error) {
 	m := new(sourcemap.Map)
 	if err := json.Unmarshal(data, m); err != nil {

@@ -1,10 +1,10 @@
-// Package npm bundles the file of a module with the files and packages that it imports, so that it can be
-// stored and runs without Node.js and without a build step. Esbuild resolves the imports.
+// Package npm bundles a module's file with the files and packages that it imports, so that it can be stored and run
+// without Node.js or a build step. esbuild resolves the imports.
 //
-// Built-in modules and other stored modules are imported when the module is compiled. A file that imports
-// nothing else is left as it is, unless a tsconfig.json configures its JSX.
+// Built-in modules and other stored modules are imported when the module is compiled. A file that imports nothing else
+// is left as it is, unless a tsconfig.json configures its JSX.
 //
-// The package knows files. It neither runs code nor knows what is stored.
+// The package works only on files. It neither runs code nor accesses the store.
 package npm
 
 import (
@@ -23,25 +23,24 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
 )
 
-// File is a file with a module.
+// File is the source file of a module.
 type File struct {
-	// Path is where it is; what it imports is looked up from there.
+	// Path is the file's location, from which its imports are resolved.
 	Path string
-	// Code is what is in it.
+	// Code is the file's content.
 	Code []byte
-	// Module tells whether a path that the file imports, such as "./auth" or "../lib/auth.ts", is that
-	// of another module, and not of a file to include. Default: whatever can be the name of a module,
-	// which has no folder.
+	// Module reports whether an import path, such as "./auth" or "../lib/auth.ts", refers to another module instead of
+	// a file to bundle. Default: any path in the same directory.
 	Module func(path string) bool
-	// Limit is how large the result may be, in bytes. Default: no limit.
+	// Limit is the maximum size of the result, in bytes. Default: no limit.
 	Limit int
 	// Watch is called with each path whose change or creation may change the result, also if bundling fails.
 	// Calls may be concurrent and may repeat a path. Optional.
 	Watch func(path string)
 }
 
-// Bundle returns the code with the packages that it imports. It is JavaScript then, an ES module with
-// a source map. If there is none, ok is false.
+// Bundle bundles the code with its imports into a JavaScript ES module with a source map. If there is nothing to
+// bundle, ok is false.
 func (f File) Bundle() (code []byte, ok bool, err error) {
 	if f.Module == nil {
 		f.Module = besides
@@ -49,7 +48,7 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 	if f.Path, err = filepath.Abs(f.Path); err != nil {
 		return nil, false, err
 	}
-	if _, m := sourcemap.Split(f.Code); m != nil || !hasJSX(f.Path) && !f.includes() { // with a map, it is such a bundle
+	if _, m := sourcemap.Split(f.Code); m != nil || !hasJSX(f.Path) && !f.includes() { // a file with a map is already a bundle
 		return nil, false, nil
 	}
 	b := newBundler(f)
@@ -72,13 +71,13 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 	return f.withSource(out.code), true, nil
 }
 
-// besides tells whether a path is that of a file in the same folder.
+// besides reports whether path names a file in the same directory.
 func besides(path string) bool {
 	name, ok := strings.CutPrefix(path, "./")
 	return ok && !strings.Contains(name, "/")
 }
 
-// imports finds what may be the path of an import, without what is in front of node_modules.
+// imports matches the likely import specifiers in a source.
 var imports = regexp.MustCompile(`(?:\bfrom|\bimport|\brequire)\s*\(?\s*["']([^"'\n]+)["']`)
 
 // includes reports whether the file may import something that is to be bundled. It is the fast path that
@@ -109,7 +108,7 @@ func (f File) isPackage(path string) bool {
 
 func isRelative(path string) bool { return strings.HasPrefix(path, ".") }
 
-// nameOf is the name of the package that an import is from.
+// nameOf returns the package name in an import path.
 func nameOf(path string) string {
 	parts := strings.SplitN(path, "/", 3)
 	if strings.HasPrefix(path, "@") && len(parts) > 1 {
@@ -118,7 +117,7 @@ func nameOf(path string) string {
 	return parts[0]
 }
 
-// installed tells whether a package is in node_modules of a folder or above it.
+// installed reports whether a package is in the node_modules of dir or of an ancestor.
 func (f File) installed(dir, name string) bool {
 	manifest := filepath.Join("node_modules", filepath.FromSlash(name), "package.json")
 	if f.Watch != nil {
@@ -138,7 +137,7 @@ func ancestors(dir string) iter.Seq[string] {
 	}
 }
 
-// above finds a file in a folder or the nearest one above it.
+// above finds the named file in dir or its nearest ancestor.
 func above(dir, name string) string {
 	for dir := range ancestors(dir) {
 		file := filepath.Join(dir, name)
@@ -149,14 +148,14 @@ func above(dir, name string) string {
 	return ""
 }
 
-// output is what esbuild made.
+// output is the result of an esbuild run.
 type output struct {
 	code []byte
 	meta metafile
 }
 
-// plain are the hooks that the file declares and does not export. They count in a module that is
-// stored as it is, but esbuild would drop them here.
+// plain returns the hooks that the file declares but does not export. They count as hooks in an unbundled module, but
+// esbuild would drop them here.
 func (b *bundler) plain(out *output) []string {
 	if out.meta.format(b.Path) == "cjs" {
 		return nil
@@ -195,10 +194,10 @@ func size(n int) string {
 	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
 }
 
-// folder is where packages are.
+// folder is the directory of installed packages.
 const folder = "node_modules/"
 
-// packageOf is the name of the package that a file is in, "" if it is in none.
+// packageOf returns the name of the package that contains file, or "".
 func packageOf(file string) string {
 	i := strings.LastIndex(filepath.ToSlash(file), folder)
 	if i < 0 {
@@ -207,12 +206,12 @@ func packageOf(file string) string {
 	return nameOf(filepath.ToSlash(file)[i+len(folder):])
 }
 
-// options are those of esbuild but for what is special to a file.
+// options returns the esbuild options common to all files.
 func options() api.BuildOptions {
 	return api.BuildOptions{
 		Bundle: true,
 		Format: api.FormatESModule,
-		// As for workers elsewhere: what packages have for Node.js needs its modules.
+		// As on other worker platforms: the Node.js builds of packages need Node.js modules.
 		Platform:       api.PlatformBrowser,
 		Conditions:     []string{"workerd", "worker", "module"},
 		Target:         api.ESNext, // the engine lowers what it lacks

@@ -9,7 +9,7 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// asUsual marks what esbuild is asked to look up by itself.
+// asUsual marks a request that esbuild should resolve without the plugin.
 const asUsual = "as usual"
 
 // resolvable reports whether esbuild can resolve an import.
@@ -19,7 +19,7 @@ func resolvable(build api.PluginBuild, args api.OnResolveArgs) bool {
 	}).Errors) == 0
 }
 
-// resolve decides about the imports that are not files. An empty result leaves an import to esbuild.
+// resolve handles the imports that are not files. An empty result leaves an import to esbuild.
 func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	if args.Kind == api.ResolveEntryPoint {
 		return api.OnResolveResult{Path: b.Path, Namespace: "file"}
@@ -118,12 +118,12 @@ func (b *bundler) inProject(file string) bool {
 	return file == b.Path || packageOf(file) == "" && above(filepath.Dir(file), "package.json") == b.project
 }
 
-// builtIn tells whether an import is of something that the engine has.
+// builtIn reports whether path imports a module that the engine provides.
 func builtIn(path string) bool {
 	return path == "dgate" || strings.HasPrefix(path, "dgate/") || slices.Contains(BuiltIn, strings.TrimPrefix(path, "node:"))
 }
 
-// BuiltIn are the modules of Node.js that the engine has, as far as it has them.
+// BuiltIn lists the Node.js modules that the engine implements, at least in part.
 var BuiltIn = []string{
 	"assert", "async_hooks", "buffer", "console", "crypto", "events", "path", "querystring", "stream/web", "string_decoder", "url", "util",
 }
@@ -137,7 +137,7 @@ var nodeModules = []string{
 	"util", "util/types", "v8", "vm", "wasi", "worker_threads", "zlib",
 }
 
-// addonLoaders are packages that load machine code for others.
+// addonLoaders are packages that load native addons.
 var addonLoaders = []string{"node-gyp-build", "bindings", "@mapbox/node-pre-gyp"}
 
 const (
@@ -146,7 +146,7 @@ const (
 	useHTTP  = "databases can be reached over HTTP with fetch, and dgate/state keeps documents"
 )
 
-// alternatives are what works instead of popular packages that cannot.
+// alternatives suggests replacements for popular packages that cannot run here.
 var alternatives = map[string]string{
 	"express": useHono, "koa": useHono, "fastify": useHono, "connect": useHono, "restify": useHono, "@hapi/hapi": useHono, "@nestjs/core": useHono,
 	"node-fetch": useFetch, "got": useFetch, "request": useFetch, "superagent": useFetch, "undici": useFetch, "needle": useFetch,

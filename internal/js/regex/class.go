@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// set is what a class may match.
+// set is the contents of a character class.
 type set struct {
-	members []string // characters, ranges and properties as they stand between brackets
+	members []string // characters, ranges and properties, in class syntax
 	others  []string // expressions that match one character
-	words   []string // expressions of several characters, or of none
+	words   []string // expressions for strings of any other length
 	negated bool
 	ranged  bool // it is a range
 }
@@ -48,7 +48,7 @@ func (s *set) String() string {
 	return union
 }
 
-// add makes a union of two sets.
+// add adds the members of t to s.
 func (s *set) add(t *set) {
 	if t.negated {
 		s.others = append(s.others, t.String())
@@ -121,7 +121,7 @@ func (t *translator) setClass() (*set, error) {
 	return s, nil
 }
 
-// operands reads what is in a class, and its end.
+// operands reads the contents of a class and its closing bracket.
 func (t *translator) operands() (*set, error) {
 	s := &set{}
 	before := "" // the operator, if there is one

@@ -6,16 +6,16 @@ import (
 	"github.com/dlclark/regexp2/v2"
 )
 
-// Group is where a group has matched, in the characters that it was matched against.
+// Group is the range that a capture group matched, as indexes into the input runes.
 type Group struct {
 	Name       string
-	Begin, End int // -1 if it has not
+	Begin, End int // -1 if it did not match
 }
 
-// Matcher finds what goja does not tell: where the groups of a match are.
+// Matcher finds the positions of capture groups, which goja does not report.
 type Matcher struct{ re *regexp2.Regexp }
 
-// NewMatcher compiles what Translate has returned.
+// NewMatcher compiles the result of Translate.
 func NewMatcher(source, flags string) (*Matcher, error) {
 	options := regexp2.ECMAScript
 	for flag, option := range map[string]regexp2.RegexOptions{"i": regexp2.IgnoreCase, "m": regexp2.Multiline, "s": regexp2.Singleline, "u": regexp2.Unicode} {
@@ -27,8 +27,8 @@ func NewMatcher(source, flags string) (*Matcher, error) {
 	return &Matcher{re}, err
 }
 
-// Groups returns the groups of the match at a place of a text, the whole match first. The
-// error is that there was no time.
+// Groups returns the groups of the match that starts at index at, with the whole match first. An error means that the
+// match timed out.
 func (m *Matcher) Groups(text []rune, at int) ([]Group, error) {
 	match, err := m.re.FindRunesMatchStartingAt(text, at)
 	if match == nil || err != nil {

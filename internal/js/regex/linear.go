@@ -49,7 +49,7 @@ func linearSource(w Written) string {
 				return ""
 			}
 			if inClass && isClassEscape(rest) && (strings.HasSuffix(out.String(), "-") || strings.HasPrefix(rest[n:], "-") && !strings.HasPrefix(rest[n:], "-]")) {
-				return "" // no range, though it looks like one
+				return "" // not a range, though it looks like one
 			}
 		case inClass:
 			if inClass = c != ']'; c == '[' {
@@ -90,7 +90,7 @@ func linearSource(w Written) string {
 }
 
 var (
-	// leadingZero is a count that Go takes for text.
+	// leadingZero matches a repeat count that Go treats as a literal.
 	leadingZero = regexp.MustCompile(`^\{(?:\d+,)?0\d`)
 	plainGroup  = regexp.MustCompile(`^\((?:\?:|\?<\w+>)?`)
 )

@@ -11,13 +11,13 @@ import (
 	"strings"
 )
 
-// Written is a regular expression as its author has written it.
+// Written is a regular expression in its original, untranslated form.
 type Written struct{ Source, Flags string }
 
-// Has reports whether it has a flag.
+// Has reports whether w has the flag.
 func (w Written) Has(flag byte) bool { return strings.IndexByte(w.Flags, flag) >= 0 }
 
-// Escaped returns the source as a literal would have it.
+// Escaped returns the source, escaped for use in a literal.
 func (w Written) Escaped() string {
 	var b strings.Builder
 	class := false
@@ -51,7 +51,7 @@ const (
 	markerEnd   = ")"
 )
 
-// Translate returns the source and the flags for goja. What goja knows as it is stays.
+// Translate returns the source and flags to pass to goja. A pattern that goja supports is returned unchanged.
 func Translate(w Written) (source, flags string, err error) {
 	if w.Has('u') && w.Has('v') {
 		return "", "", fmt.Errorf("invalid flags %q: u and v are mutually exclusive", w.Flags)
@@ -73,7 +73,7 @@ func Translate(w Written) (source, flags string, err error) {
 	return t.out.String() + markerBegin + hex.EncodeToString([]byte(w.Flags+"/"+w.Source)) + markerEnd, flags, nil
 }
 
-// Original returns what Translate was given; ok is false if it has changed nothing.
+// Original recovers the input of Translate from its output. ok is false if source was not translated.
 func Original(source string) (w Written, ok bool) {
 	at := strings.LastIndex(source, markerBegin)
 	if at < 0 {
@@ -93,16 +93,16 @@ func Special(w Written) bool {
 	return err != nil || source != w.Source
 }
 
-// suffix separates the name of a group from the number of another one with the same name.
+// suffix separates a duplicate group name from the number that makes it unique.
 const suffix = "$$"
 
-// GroupName returns the name that a group was written with.
+// GroupName returns the original name of a translated group.
 func GroupName(name string) string {
 	name, _, _ = strings.Cut(name, suffix)
 	return name
 }
 
-// translator reads an expression and writes another one.
+// translator rewrites one pattern.
 type translator struct {
 	src     string
 	pos     int
@@ -110,14 +110,14 @@ type translator struct {
 	unicode bool // flag u or v
 	sets    bool // flag v
 
-	names  map[string]int // how many groups have a name
-	shared bool           // some groups share one
+	names  map[string]int // number of groups with each name
+	shared bool           // some groups share a name
 	tags   map[string]int // numbers the classes with surrogates; nil if they need no translation
 }
 
 func (t *translator) peek(s string) bool { return strings.HasPrefix(t.src[t.pos:], s) }
 
-// take writes the next n bytes as they are.
+// take copies the next n bytes unchanged.
 func (t *translator) take(n int) {
 	n = min(n, len(t.src)-t.pos)
 	t.out.WriteString(t.src[t.pos : t.pos+n])
@@ -193,7 +193,7 @@ func (t *translator) countNames() {
 	}
 }
 
-// name reads the name of a group, behind some bytes.
+// name reads a group name after a prefix of behind bytes.
 func (t *translator) name(behind int) string {
 	name, _, _ := strings.Cut(t.src[t.pos+behind:], ">")
 	t.pos = min(t.pos+behind+len(name)+1, len(t.src))
@@ -207,7 +207,8 @@ func numbered(name string, n int) string {
 	return fmt.Sprint(name, suffix, n)
 }
 
-// reference translates a reference to groups by their name. Those that have not matched are empty.
+// reference translates a named backreference to a reference to each group of that name. Unmatched groups match the
+// empty string.
 func (t *translator) reference() {
 	name := t.name(len(`\k<`))
 	t.out.WriteString("(?:")
@@ -228,7 +229,7 @@ func (t *translator) escape() error {
 	return err
 }
 
-// shorten returns the beginning of a text.
+// shorten truncates s to 20 characters.
 func shorten(s string) string {
 	if r := []rune(s); len(r) > 20 {
 		return string(r[:20]) + "…"

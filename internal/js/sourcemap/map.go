@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Map is a source map: which place in the sources a place in a script comes from.
+// Map is a source map, which maps positions in a script to positions in its sources.
 type Map struct {
 	Version  int      `json:"version"`
 	Sources  []string `json:"sources"`
@@ -19,12 +19,12 @@ type Map struct {
 	SourcesContent []*string `json:"sourcesContent,omitempty"`
 }
 
-// comment is in front of a map that is in the script itself.
+// comment is the prefix of an inline source map.
 const comment = "//# sourceMappingURL=data:application/json;base64,"
 
-// Comment is the map as the last line of a script.
+// Comment returns the map as an inline comment, for the last line of a script.
 func (m *Map) Comment() string {
-	data, _ := json.Marshal(m) // it has nothing that JSON lacks
+	data, _ := json.Marshal(m) // a Map always marshals
 	return comment + base64.StdEncoding.EncodeToString(data) + "\n"
 }
 
@@ -62,11 +62,10 @@ func (m *Map) Embedded() (text string, ok bool) {
 	return *found[0], true
 }
 
-// Segment is one mapping: from a column on, the script comes from a place in a source. Lines and
-// columns are counted from 0.
+// Segment is one mapping, from a generated column to a source position. Lines and columns are 0-based.
 type Segment struct{ Column, Source, Line, Original int }
 
-// Segments are the mappings of each line. Mappings without a source are left out.
+// Segments returns the mappings of each line, omitting those without a source.
 func (m *Map) Segments() ([][]Segment, error) {
 	lines := strings.Split(m.Mappings, ";")
 	all := make([][]Segment, len(lines))
@@ -117,8 +116,7 @@ func (m *Map) SetSegments(lines [][]Segment) {
 	m.Mappings = b.String()
 }
 
-// Find returns the source of a place in the script, and the place in it. Lines and columns are counted
-// from 1 here.
+// Find returns the source file and position for a position in the script. Here, lines and columns are 1-based.
 func (m *Map) Find(line, column int) (source string, l, c int, ok bool) {
 	lines, err := m.Segments()
 	if err != nil || line < 1 || line > len(lines) {

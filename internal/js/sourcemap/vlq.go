@@ -1,5 +1,5 @@
-// Package sourcemap reads and writes source maps, as far as bundles with packages need it: those that
-// modules carry are in their last line.
+// Package sourcemap reads and writes source maps, to the extent that bundled modules need. A module's map is inline, in
+// its last line.
 package sourcemap
 
 import (
@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// digits are those of base 64, each of which has 5 bits of a number.
+// digits is the base64 alphabet. Each digit of a VLQ holds 5 bits of the number.
 const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-// Decode reads the numbers of a segment.
+// Decode decodes the base64 VLQ fields of a segment.
 func Decode(s string) ([]int, error) {
 	var fields []int
 	n, shift := 0, 0
@@ -37,7 +37,7 @@ func Decode(s string) ([]int, error) {
 	return fields, nil
 }
 
-// Encode writes a number.
+// Encode writes n as a base64 VLQ.
 func Encode(b *strings.Builder, n int) {
 	u := n << 1
 	if n < 0 {

@@ -20,28 +20,27 @@ type Opener interface {
 	Open(key resource.Key, field, sealed string) (plain string, err error)
 }
 
-// Directory knows the domains. Its methods may be called from several goroutines; those that a
-// handshake or a request calls never wait.
+// Directory indexes the stored domains. It is safe for concurrent use, and the methods that handshakes and requests
+// call never block.
 type Directory struct {
 	keys  Opener
 	table atomic.Pointer[table]
 	seen  seenPatterns
-	news  chan struct{} // has room for one
+	news  chan struct{} // capacity 1
 
-	mu      sync.Mutex // held while a table is made
+	mu      sync.Mutex // held while building a table
 	entries map[resource.Key]*entry
 }
 
-// New makes a directory without domains.
+// New returns an empty directory.
 func New(keys Opener) *Directory {
 	d := &Directory{keys: keys, news: make(chan struct{}, 1), entries: map[resource.Key]*entry{}}
 	d.table.Store(newTable(nil))
 	return d
 }
 
-// Update takes the stored domains over, all of them. What was parsed before is kept for those that
-// have not changed. A certificate that cannot be used leaves the other domains alone: see
-// [Directory.Domain].
+// Update replaces the full set of domains, reusing the parsed form of unchanged ones. An unusable certificate does
+// not affect other domains; [Directory.Domain] reports its error.
 func (d *Directory) Update(domains iter.Seq[*resource.Domain]) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -53,7 +52,7 @@ func (d *Directory) Update(domains iter.Seq[*resource.Domain]) {
 	d.swap()
 }
 
-// swap puts the entries in use; the caller holds mu.
+// swap publishes a new table built from the entries. The caller holds mu.
 func (d *Directory) swap() {
 	d.table.Store(newTable(d.entries))
 	select {
@@ -62,10 +61,10 @@ func (d *Directory) swap() {
 	}
 }
 
-// News has a value when domains have changed since one was last received. It is for one receiver.
+// News returns a channel that signals changes to the domains. It supports only one receiver.
 func (d *Directory) News() <-chan struct{} { return d.news }
 
-// Retry reads the certificates again that could not be used, for when more keys can be decrypted.
+// Retry parses unusable certificates again. Call it when more private keys may have become decryptable.
 func (d *Directory) Retry() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -81,14 +80,14 @@ func (d *Directory) Retry() {
 	}
 }
 
-// entry readies a domain. before is the one that was there, or nil.
+// entry parses a domain. before is its previous entry, or nil.
 func (d *Directory) entry(res *resource.Domain, before *entry) *entry {
 	if before != nil && before.res == res && before.err == nil {
 		return before
 	}
 	e := &entry{res: res}
 	for _, text := range res.Patterns {
-		if p, err := resource.ParseHostPattern(text); err == nil { // or it was stored by another version
+		if p, err := resource.ParseHostPattern(text); err == nil { // an invalid one was stored by another version
 			e.patterns = append(e.patterns, p)
 		}
 	}
@@ -103,8 +102,8 @@ func (d *Directory) entry(res *resource.Domain, before *entry) *entry {
 	return e
 }
 
-// parse readies the certificate of a domain. Together with an error it has no private key. Errors do
-// not repeat the key.
+// parse parses the custom certificate of a domain. On error, the returned certificate has no private key. Errors
+// never include the key.
 func (d *Directory) parse(res *resource.Domain) (*tls.Certificate, error) {
 	key, err := d.keys.Open(res.Key(), "key", res.PrivateKey)
 	if err != nil {
@@ -117,7 +116,7 @@ func (d *Directory) parse(res *resource.Domain) (*tls.Certificate, error) {
 	return &cert, nil // with Leaf set
 }
 
-// public is the certificate of a domain without its key, or nil.
+// public returns the certificate of a domain without its private key, or nil.
 func public(res *resource.Domain) *tls.Certificate {
 	if leaf := res.Leaf(); leaf != nil {
 		return &tls.Certificate{Leaf: leaf}
@@ -125,23 +124,23 @@ func public(res *resource.Domain) *tls.Certificate {
 	return nil
 }
 
-// Why a name gets no certificate. Errors of [Directory.Allow] wrap one of these.
+// Reasons why a name gets no certificate. Errors from [Directory.Allow] wrap one of these.
 var (
-	// ErrNoDomain means that no domain has the name.
+	// ErrNoDomain means that no domain matches the name.
 	ErrNoDomain = errors.New("no domain names it")
-	// ErrNotEach means that a domain has it under a wildcard, and certificates only for exact names.
+	// ErrNotEach means that the name matches only a wildcard, and the domain allows certificates only for exact
+	// names.
 	ErrNotEach = errors.New("it is under a wildcard")
-	// ErrOff means that its domain wants none to be obtained.
+	// ErrOff means that the name's domain disables issuance.
 	ErrOff = errors.New("its domain has tls off")
-	// ErrUnderscore means that the name has an underscore: authorities and Caddy take none.
+	// ErrUnderscore means that the name contains an underscore, which CAs and Caddy reject.
 	ErrUnderscore = errors.New("no certificates are issued for names with an underscore")
-	// ErrOwn means that a domain brings a certificate for it.
+	// ErrOwn means that a domain has a custom certificate for the name.
 	ErrOwn = errors.New("a domain provides its own certificate for it")
 )
 
-// Allow says whether a certificate may be obtained for a name, and which domain says so. The name
-// is in lower case and ASCII. Of the domains that have it, the one with the most specific pattern
-// decides, and of equally specific ones, any that allows it.
+// Allow returns the domain that allows issuance for name, or an error if none does. The name is lowercase ASCII. The
+// matching domain with the most specific pattern decides; among equally specific ones, any that allows issuance wins.
 func (d *Directory) Allow(name string) (resource.Key, error) {
 	name = canonical(name)
 	t := d.table.Load()
@@ -167,14 +166,13 @@ func (d *Directory) Allow(name string) (resource.Key, error) {
 	}
 }
 
-// Certificate is the certificate of its own that a name has in a domain, or nil. It must not be
-// changed.
+// Certificate returns the custom certificate for name, or nil. The caller must not modify it.
 func (d *Directory) Certificate(name string) *tls.Certificate {
 	cert, _ := d.CertificateOf(name)
 	return cert
 }
 
-// CertificateOf is like [Directory.Certificate], and tells which domain has it.
+// CertificateOf is like [Directory.Certificate], and also returns the domain that provides it.
 func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resource.Key) {
 	if e := d.table.Load().own(canonical(name), time.Now()); e != nil && e.err == nil {
 		return e.own, e.res.Key()
@@ -182,8 +180,8 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resour
 	return nil, resource.Key{}
 }
 
-// Elsewhere gives those of some names of a domain that requests are routed in another namespace
-// for, and that namespace: its certificate is not served for them.
+// Elsewhere maps each of a domain's names that is routed to another namespace to that namespace. The domain's
+// certificate is not served for these names.
 func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]string {
 	t := d.table.Load()
 	elsewhere := map[string]string{}
@@ -195,8 +193,8 @@ func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]strin
 	return elsewhere
 }
 
-// Granted remembers that a name is served with a certificate because of a domain: the name if the
-// domain names it, or else all names that its wildcard is for. It may be called again and again.
+// Granted records that a domain has provided a certificate for name. It records the name itself for an exact pattern,
+// and otherwise the whole wildcard. It is idempotent.
 func (d *Directory) Granted(name string) {
 	name = canonical(name)
 	if d.seen.has(name) {
@@ -207,8 +205,8 @@ func (d *Directory) Granted(name string) {
 	}
 }
 
-// Misdirected tells that a host was served with a certificate because of a domain, and that no
-// domain wants that any more. The host is that of a request, as [resource.CanonicalHost] gives it.
+// Misdirected reports whether a domain once provided a certificate for host, but none does now. host is a request's
+// host, as returned by [resource.CanonicalHost].
 func (d *Directory) Misdirected(host string) bool {
 	if !d.seen.has(host) {
 		return false
@@ -217,29 +215,29 @@ func (d *Directory) Misdirected(host string) bool {
 	return err != nil && !errors.Is(err, ErrOwn)
 }
 
-// Exact tells whether a domain has a name as a pattern, and not under a wildcard only.
+// Exact reports whether a domain lists name as an exact pattern, rather than only matching it by wildcard.
 func (d *Directory) Exact(name string) bool {
 	_, ok := d.table.Load().exact[canonical(name)]
 	return ok
 }
 
-// Domain is what the directory knows about one domain.
+// Domain describes one domain in the directory.
 type Domain struct {
-	// Key names it.
+	// Key identifies the domain.
 	Key resource.Key
-	// Version is the revision of the store that has it.
+	// Version is the store revision of the domain.
 	Version uint64
-	// TLS is its field tls.
+	// TLS is the domain's tls field.
 	TLS string
-	// Exact are the names that are patterns of it.
+	// Exact lists its exact-name patterns.
 	Exact []string
-	// Prefetch tells that certificates for them are to be obtained at once.
+	// Prefetch is true if certificates for these names should be obtained in advance.
 	Prefetch bool
-	// HasOwn tells that it has a certificate of its own.
+	// HasOwn is true if the domain has a custom certificate.
 	HasOwn bool
-	// Own is the certificate, parsed; nil if there is none or it cannot be read.
+	// Own is the parsed custom certificate, or nil if it is absent or unreadable.
 	Own *x509.Certificate
-	// Err is why it cannot be used.
+	// Err is the reason why the custom certificate is unusable, or nil.
 	Err error
 }
 
@@ -254,7 +252,7 @@ func (d *Directory) Domain(key resource.Key) (Domain, bool) {
 	return e.describe(), true
 }
 
-// Domains are all domains, those that rank highest first.
+// Domains yields all domains, highest rank first.
 func (d *Directory) Domains() iter.Seq[Domain] {
 	return func(yield func(Domain) bool) {
 		for _, e := range d.table.Load().ranked {
@@ -278,7 +276,7 @@ func (e *entry) describe() Domain {
 	return d
 }
 
-// canonical is a name as it is looked up.
+// canonical normalizes a name for lookup.
 func canonical(name string) string {
 	if strings.IndexByte(name, ':') >= 0 {
 		return resource.CanonicalHost("[" + strings.Trim(name, "[]") + "]")

@@ -1,9 +1,8 @@
-// Package domaintls answers what the TLS side of a server asks about domains: which names may get a
-// certificate, which certificate of its own a name has, and which names nobody may ask for any
-// more. It answers from memory, without locks that a handshake waits for, and follows the stored
-// domains: see [Directory.Update].
+// Package domaintls provides the domain lookups for TLS: which names may get a certificate, which custom certificate
+// a name has, and which names must no longer be served. Lookups use an in-memory table and never block a handshake;
+// [Directory.Update] keeps the table in sync with the stored domains.
 //
-// It also counts new certificates, see [Limiter], and remembers what became of them, see [Log].
+// It also limits issuance (see [Limiter]) and records its results (see [Log]).
 //
-// The package obtains and stores nothing, and knows neither Caddy nor the store.
+// The package does not obtain or store certificates, and depends on neither Caddy nor the store.
 package domaintls

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Limits bound how many new certificates are asked for. Zero means without a bound.
+// Limits caps the number of new certificate orders. Zero means no limit.
 type Limits struct {
 	// PerHour is for all namespaces together.
 	PerHour int
@@ -17,19 +17,19 @@ type Limits struct {
 	PerNamespace int
 	// PerRegisteredDomain is for all names of a registered domain, per week.
 	PerRegisteredDomain int
-	// Issuers are those that PerRegisteredDomain is for; "" stands for all.
+	// Issuers restricts PerRegisteredDomain to orders with these issuers; "" means all.
 	Issuers string
 }
 
-// Order is a new certificate that is to be asked for.
+// Order is a request for a new certificate.
 type Order struct {
-	// Name is what it is for, and Namespace that of the domain that allows it.
+	// Name is the certificate's subject, and Namespace is that of the domain that allows it.
 	Name, Namespace string
-	// Issuers are those that are asked for it.
+	// Issuers identifies the issuers that the order goes to.
 	Issuers string
 }
 
-// How long a certificate counts.
+// The windows of the limits.
 const (
 	hour = time.Hour
 	week = 7 * 24 * time.Hour
@@ -38,12 +38,12 @@ const (
 // limit is one of the limits, for one order.
 type limit struct {
 	option string
-	of     string // what certificates are counted together for
+	of     string // the namespace or registered domain; "" for all orders
 	bound  int
 	window time.Duration
 }
 
-// of gives the limits that an order has to keep.
+// of returns the limits that apply to an order.
 func (limits *Limits) of(o Order) []limit {
 	all := []limit{
 		{"per_hour", "", limits.PerHour, hour},
@@ -60,40 +60,40 @@ const (
 	perRegisteredDomain = "per_registered_domain"
 )
 
-// Limiter counts new certificates. Its methods may be called from several goroutines.
+// Limiter counts new certificates. It is safe for concurrent use.
 type Limiter struct {
 	limits atomic.Pointer[Limits]
 
 	mu      sync.Mutex
 	counted map[string]time.Time // by name, when it was counted last
 	taken   map[group][]taken    // oldest first
-	swept   time.Time            // when all groups were last rid of what does not count any more
+	swept   time.Time            // when all groups were last pruned
 	refused map[Refusal]uint64
 }
 
-// group is what certificates are counted together by.
+// group is the key of a counter.
 type group struct{ option, of string }
 
-// taken is a certificate that counts until a time.
+// taken is an order that counts against a limit until the given time.
 type taken struct {
 	name  string
 	until time.Time
 }
 
-// Refusal is what refused certificates are counted by.
+// Refusal is the key by which rejected orders are counted.
 type Refusal struct {
 	// Namespace is that of the domain.
 	Namespace string
-	// Limit is the option that refused: per_hour, per_namespace or per_registered_domain.
+	// Limit is the option that was exceeded: per_hour, per_namespace or per_registered_domain.
 	Limit string
 }
 
-// LimitError says that a certificate is one too many.
+// LimitError reports that an order exceeds a limit.
 type LimitError struct {
 	Refusal
-	// Bound is how many there may be.
+	// Bound is the value of the limit.
 	Bound int
-	// Until is when there is room for another.
+	// Until is when the limit allows another order.
 	Until time.Time
 }
 
@@ -107,18 +107,18 @@ func (e *LimitError) Error() string {
 		e.Namespace, e.Bound, per, e.Limit, e.Until.UTC().Format(time.RFC3339))
 }
 
-// NewLimiter makes a limiter that refuses nothing.
+// NewLimiter returns a limiter with no limits set.
 func NewLimiter() *Limiter {
 	l := &Limiter{counted: map[string]time.Time{}, taken: map[group][]taken{}, refused: map[Refusal]uint64{}}
 	l.limits.Store(&Limits{})
 	return l
 }
 
-// Configure changes the limits. What was counted stays counted.
+// Configure changes the limits and keeps the counts.
 func (l *Limiter) Configure(limits Limits) { l.limits.Store(&limits) }
 
-// Take counts an order, at now. The error is a [*LimitError]. A name counts once an hour, however
-// many clients ask for it meanwhile, unless the order has failed.
+// Take counts an order at time now, or returns a [*LimitError]. A name counts once an hour, however many clients
+// request it, unless its order fails.
 func (l *Limiter) Take(o Order, now time.Time) error {
 	limits := l.limits.Load().of(o)
 	l.mu.Lock()
@@ -145,8 +145,8 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 	return nil
 }
 
-// Failed notes that an order has brought no certificate. The next one for the name counts again, and
-// this one no more for the registered domain: issuers count their certificates there.
+// Failed records that an order produced no certificate. The next order for the name counts again. The failed one
+// stops counting against the registered domain, where CAs count only issued certificates.
 func (l *Limiter) Failed(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,7 +158,7 @@ func (l *Limiter) Failed(name string) {
 	l.keep(g, slices.DeleteFunc(l.taken[g], func(t taken) bool { return t.name == name }))
 }
 
-// live is what still counts in a group.
+// live prunes a group and returns the orders that still count.
 func (l *Limiter) live(g group, now time.Time) []taken {
 	all := l.taken[g]
 	ended := 0
@@ -169,7 +169,7 @@ func (l *Limiter) live(g group, now time.Time) []taken {
 	return all[ended:]
 }
 
-// keep replaces what counts in a group.
+// keep replaces the orders of a group.
 func (l *Limiter) keep(g group, all []taken) {
 	if len(all) == 0 {
 		delete(l.taken, g)
@@ -178,7 +178,7 @@ func (l *Limiter) keep(g group, all []taken) {
 	}
 }
 
-// forget drops everything that does not count any more.
+// forget drops all expired orders.
 func (l *Limiter) forget(now time.Time) {
 	l.swept = now
 	maps.DeleteFunc(l.counted, func(_ string, at time.Time) bool { return now.Sub(at) >= hour })
@@ -187,7 +187,7 @@ func (l *Limiter) forget(now time.Time) {
 	}
 }
 
-// Counts are how many certificates count now in each namespace, and how many were ever refused.
+// Counts returns the orders of the last hour by namespace, and the total numbers of rejected orders.
 func (l *Limiter) Counts(now time.Time) (inHour map[string]int, refused map[Refusal]uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

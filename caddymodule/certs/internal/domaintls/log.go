@@ -7,44 +7,45 @@ import (
 	"time"
 )
 
-// Failure is why a certificate could not be obtained.
+// Failure describes a failed issuance.
 type Failure struct {
-	// Problem is what the issuer has said.
+	// Problem is the issuer's error message.
 	Problem string
 	// Type is the type of an ACME problem, such as [RateLimited], or "".
 	Type string
-	// Issuers are those that were asked, "" if that is not known.
+	// Issuers identifies the issuers that were tried, or is "" if unknown.
 	Issuers string
-	// Version is a revision of the store. Domains that are newer are not concerned.
+	// Version is a store revision. The failure does not apply to newer domains.
 	Version uint64
 }
 
-// Record is what has happened to the certificate of a name on this node.
+// Record is the issuance state of a name on this node.
 type Record struct {
-	// Leaf is what was served or obtained last; nil if that is not known.
+	// Leaf is the certificate last served or obtained, or nil if unknown.
 	Leaf *x509.Certificate
-	// Obtaining is since when a certificate is being obtained; zero if none is.
+	// Obtaining is when the current issuance began, or zero if none is in progress.
 	Obtaining time.Time
-	// Failed is when that failed for the last time; zero if it has succeeded since.
+	// Failed is when issuance last failed, or zero if it has succeeded since.
 	Failed time.Time
-	// Failure is why.
+	// Failure is the cause of that failure.
 	Failure
-	// Failures is how often it has failed since it last succeeded.
+	// Failures counts consecutive failures.
 	Failures int
-	// Next is when it is tried again, at the earliest; zero if nothing stands against it.
+	// Next is the earliest time for a retry, or zero if there is no backoff.
 	Next time.Time
 }
 
-// Log keeps a record for each name, and for each scope of several names that an issuer has refused. Its methods may be called from several goroutines.
+// Log keeps a record for each name, and for each wider scope that an issuer has rejected. It is safe for concurrent
+// use.
 type Log struct {
 	mu      sync.RWMutex
 	records map[string]Record
 }
 
-// NewLog makes an empty log.
+// NewLog returns an empty log.
 func NewLog() *Log { return &Log{records: map[string]Record{}} }
 
-// Get gives the record of a name.
+// Get returns the record of a name.
 func (l *Log) Get(name string) (Record, bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -52,7 +53,7 @@ func (l *Log) Get(name string) (Record, bool) {
 	return r, ok
 }
 
-// All gives the records of all names.
+// All returns the records of all names.
 func (l *Log) All() map[string]Record {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -64,7 +65,7 @@ func (l *Log) All() map[string]Record {
 // maxNames bounds how many names have a record.
 const maxNames = 1 << 17
 
-// change has a record changed. When there are too many, another one goes.
+// change updates the record for name, evicting another if the log is full.
 func (l *Log) change(name string, change func(*Record)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +77,7 @@ func (l *Log) change(name string, change func(*Record)) {
 	l.records[name] = r
 }
 
-// evict drops one of a few records: one that nothing has to wait for, if there is one.
+// evict samples a few records and drops one, preferring one without a backoff.
 func (l *Log) evict() {
 	const few = 16
 	looked, victim := 0, ""
@@ -91,12 +92,12 @@ func (l *Log) evict() {
 	delete(l.records, victim)
 }
 
-// Obtaining notes that a certificate is being obtained.
+// Obtaining records the start of issuance.
 func (l *Log) Obtaining(name string, now time.Time) {
 	l.change(name, func(r *Record) { r.Obtaining = now })
 }
 
-// GivenUp notes that a certificate is not being obtained any more, for a reason that is not the name's.
+// GivenUp records that issuance has stopped for a reason not specific to name.
 func (l *Log) GivenUp(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,13 +109,13 @@ func (l *Log) GivenUp(name string) {
 	}
 }
 
-// Obtained notes that there is a new certificate.
+// Obtained records a successful issuance.
 func (l *Log) Obtained(name string) {
 	l.change(name, func(r *Record) { *r = Record{Leaf: r.Leaf} })
 }
 
-// Served notes the certificate that a handshake got, or that is in storage. One that is not that from
-// before ends a failure: another node has obtained it.
+// Served records the certificate that was served in a handshake or found in storage. A newer certificate clears any
+// failure, since another node must have obtained it.
 func (l *Log) Served(name string, leaf *x509.Certificate) {
 	l.mu.RLock()
 	known := l.records[name].Leaf
@@ -130,15 +131,14 @@ func (l *Log) Served(name string, leaf *x509.Certificate) {
 	})
 }
 
-// retryPauses are how long to wait after each failure in a row. An attempt can be two failures for
-// Let's Encrypt, one for each kind of challenge; it allows five for a name at once, and one more every
-// twelve minutes.
+// retryPauses is the backoff after each consecutive failure. One attempt can count as two failures at Let's Encrypt,
+// one per challenge type; it allows a burst of five per name, and one more every twelve minutes.
 var retryPauses = [...]time.Duration{
 	2 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 6 * time.Hour,
 }
 
-// Failed notes that no certificate could be obtained for a name, or for a scope, and gives the record.
-// It is not tried again before the issuer wants that.
+// Failed records a failed issuance for a name or scope, and returns the updated record. The next attempt is no
+// earlier than the issuer's retry time.
 func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
 	l.change(scope, func(r *Record) {
 		r.Obtaining, r.Failed, r.Failure = time.Time{}, now, f
@@ -152,8 +152,8 @@ func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
 	return record
 }
 
-// Learn takes a failure over that another node has noted, or this one before it was started, if it is
-// later than what is known.
+// Learn adopts a failure recorded by another node, or by this one before a restart, if it is newer than the known
+// one.
 func (l *Log) Learn(name string, other Record) {
 	l.change(name, func(r *Record) {
 		if other.Failed.After(r.Failed) {
@@ -163,7 +163,8 @@ func (l *Log) Learn(name string, other Record) {
 	})
 }
 
-// Refused notes that a certificate was not even asked for, until then.
+// Refused records that an order was rejected locally, without contacting an issuer, and is blocked until the given
+// time.
 func (l *Log) Refused(name string, now time.Time, problem string, until time.Time, version uint64) {
 	l.change(name, func(r *Record) {
 		r.Obtaining, r.Failed, r.Failure = time.Time{}, now, Failure{Problem: problem, Version: version}
@@ -171,7 +172,7 @@ func (l *Log) Refused(name string, now time.Time, problem string, until time.Tim
 	})
 }
 
-// Reconsider forgets what no issuer has said: another configuration may have ended the cause.
+// Reconsider clears failures that are not ACME problems, since a new configuration may have fixed their cause.
 func (l *Log) Reconsider() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -182,9 +183,8 @@ func (l *Log) Reconsider() {
 	}
 }
 
-// Waits tells that it is too early to try again, and why the last attempt has failed, for the name or a
-// scope that it is in. A change of the domain, which has a higher version then, lets it be tried at once,
-// and so do other issuers.
+// Waits reports whether name, or a scope that contains it, is in backoff, and returns the record of that failure. A
+// newer version of the domain, or different issuers, may be tried immediately.
 func (l *Log) Waits(name string, now time.Time, version uint64, issuers string) (Record, bool) {
 	for _, scope := range Scopes(name) {
 		r, _ := l.Get(scope)
@@ -195,10 +195,10 @@ func (l *Log) Waits(name string, now time.Time, version uint64, issuers string) 
 	return Record{}, false
 }
 
-// remembered is how long a failure is known after it may be tried again, if nobody does.
+// remembered is how long a failure is kept after its backoff ends, if there is no retry.
 const remembered = 24 * time.Hour
 
-// Ended tells whether a failure is so long ago that it is forgotten.
+// Ended reports whether a failure is old enough to be forgotten.
 func (r Record) Ended(now time.Time) bool { return !r.Failed.IsZero() && now.Sub(r.Next) > remembered }
 
 // Forget drops the failures that have ended.

@@ -8,13 +8,13 @@ import (
 // maxPatterns bounds how many patterns are remembered. Each was in a stored domain.
 const maxPatterns = 1 << 17
 
-// seenPatterns is a bounded set of names, and of endings of names that begin with a dot.
+// seenPatterns is a bounded set of names and of suffixes that begin with a dot.
 type seenPatterns struct {
-	all   sync.Map // of string to nothing
+	all   sync.Map // a set of strings
 	count atomic.Int64
 }
 
-// has tells whether a name is in the set, or has an ending that is.
+// has reports whether name or one of its suffixes is in the set.
 func (s *seenPatterns) has(name string) bool {
 	if s.count.Load() == 0 {
 		return false
@@ -33,7 +33,7 @@ func (s *seenPatterns) has(name string) bool {
 	return false
 }
 
-// add enters a pattern. When there are too many, any other one goes.
+// add inserts a pattern, evicting an arbitrary other one if the set is full.
 func (s *seenPatterns) add(pattern string) {
 	if _, there := s.all.LoadOrStore(pattern, struct{}{}); there || s.count.Add(1) <= maxPatterns {
 		return

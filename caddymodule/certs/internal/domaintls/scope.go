@@ -9,14 +9,14 @@ import (
 	"golang.org/x/net/publicsuffix"
 )
 
-// RateLimited is the type of an ACME problem that says that there were too many orders.
+// RateLimited is the ACME problem type for an exceeded rate limit.
 const RateLimited = "urn:ietf:params:acme:error:rateLimited"
 
 // everything is the scope of all names.
 const everything = "*"
 
-// Scopes are what an issuer can have refused that concerns a name, the narrowest first: the name, its
-// registered domain, written *.example.com, and everything.
+// Scopes returns the scopes at which an issuer may have rejected name, narrowest first: the name, its registered
+// domain (written *.example.com), and all names.
 func Scopes(name string) []string {
 	if registered := registeredDomain(name); registered != "" {
 		return []string{name, "*." + registered, everything}
@@ -24,11 +24,11 @@ func Scopes(name string) []string {
 	return []string{name, everything}
 }
 
-// isScope tells scopes of several names from names.
+// isScope reports whether text is a scope wider than one name.
 func isScope(text string) bool { return strings.HasPrefix(text, "*") }
 
-// registeredDomain is the part of a name that somebody has bought: example.co.uk of a.b.example.co.uk.
-// It is empty if there is none, as for addresses.
+// registeredDomain returns the eTLD+1 of name: example.co.uk for a.b.example.co.uk. It returns "" if there is none,
+// as for IP addresses.
 func registeredDomain(name string) string {
 	if _, err := netip.ParseAddr(name); err == nil {
 		return ""
@@ -40,9 +40,9 @@ func registeredDomain(name string) string {
 	return registered
 }
 
-// ScopeOf finds out which of the scopes of a name an issuer has refused, from the problem that it has
-// answered with. Only for a rate limit that is more than the name; there is no other way to know than
-// the words of Let's Encrypt, and where there are others, it is the registered domain.
+// ScopeOf infers from an ACME problem which scope of name the issuer has rejected. Only a rate limit can cover more
+// than the name. The only clue is the wording of Let's Encrypt's messages; any other wording is taken to mean the
+// registered domain.
 func ScopeOf(name, kind, problem string) string {
 	if kind != RateLimited {
 		return name
@@ -59,7 +59,7 @@ func ScopeOf(name, kind, problem string) string {
 	return scopes[len(scopes)-2]
 }
 
-// mentions tells whether a name stands in a text, and not only as a part of another one.
+// mentions reports whether text contains name as a whole name, not as part of another.
 func mentions(text, name string) bool {
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return r != '.' && r != '-' && (r < '0' || r > '9') && (r < 'a' || r > 'z') }) {
 		if strings.Trim(word, ".") == name {
@@ -71,7 +71,7 @@ func mentions(text, name string) bool {
 
 var retryAfter = regexp.MustCompile(`(?i)\bretry after (\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(?: ?UTC|Z)`)
 
-// RetryAfter is when an issuer wants to be asked again, if its problem says so; zero otherwise.
+// RetryAfter returns the retry time in the text of a problem, or zero if there is none.
 func RetryAfter(problem string) time.Time {
 	found := retryAfter.FindStringSubmatch(problem)
 	if found == nil {

@@ -13,37 +13,37 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// entry is a stored domain, ready to be asked.
+// entry is a parsed domain.
 type entry struct {
 	res      *resource.Domain
 	patterns []resource.HostPattern
-	own      *tls.Certificate // with Leaf; nil: it has none, or none that can be read
+	own      *tls.Certificate // with Leaf set; nil if absent or unreadable
 	err      error            // why own has no private key
 }
 
-// matches tells whether one of the patterns has a name.
+// matches reports whether one of the patterns matches name.
 func (e *entry) matches(name string) bool {
 	return slices.ContainsFunc(e.patterns, func(p resource.HostPattern) bool { return p.Match(name) })
 }
 
-// names tells whether one of the patterns is the name itself.
+// names reports whether one of the patterns is the name itself.
 func (e *entry) names(name string) bool {
 	return slices.ContainsFunc(e.patterns, func(p resource.HostPattern) bool {
 		return p.Form == resource.HostExact && p.Text == name
 	})
 }
 
-// table is what handshakes look names up in. It never changes.
+// table is the immutable index that handshakes look names up in.
 type table struct {
-	ranked []*entry            // as requests rank domains, the best first
-	hosts  func() *hosts.Index // of their patterns; made when it is first needed
+	ranked []*entry            // in routing order, highest rank first
+	hosts  func() *hosts.Index // of their patterns; built on first use
 
 	exact    map[string]ruling // by name
-	suffixes map[string]ruling // by what follows the star
+	suffixes map[string]ruling // by the suffix after the *
 	lengths  []int             // of those suffixes, the longest first
 
-	named map[string][]*entry // by a name in their own certificates, the best domain first
-	wild  map[string][]*entry // by what follows the star in their own certificates, likewise
+	named map[string][]*entry // by the exact names in custom certificates, highest rank first
+	wild  map[string][]*entry // by the wildcard suffixes in custom certificates, likewise
 }
 
 // newTable ranks and indexes domains.
@@ -65,7 +65,7 @@ func newTable(entries map[resource.Key]*entry) *table {
 			switch {
 			case p.Form == resource.HostExact && !p.HasPort():
 				decide(t.exact, p.Text, e, e.res.TLS != resource.TLSOff)
-			case p.Form == resource.HostSuffix: // without a dot it is for strangers too: *shop.com for evilshop.com
+			case p.Form == resource.HostSuffix: // without a dot it matches third parties: *shop.com matches evilshop.com
 				decide(t.suffixes, p.Text, e, e.res.TLS == resource.TLSEach && p.Text[0] == '.')
 			}
 		}
@@ -81,7 +81,7 @@ func newTable(entries map[resource.Key]*entry) *table {
 	return t
 }
 
-// index has all patterns, with the ranks of their domains.
+// index builds an index of all patterns, with the ranks of their domains.
 func (t *table) index() *hosts.Index {
 	var patterns []hosts.Ranked
 	for rank, e := range t.ranked {
@@ -92,7 +92,7 @@ func (t *table) index() *hosts.Index {
 	return hosts.NewIndex(patterns)
 }
 
-// owner is the domain that has a host, or nil.
+// owner returns the domain that requests for host are routed by, or nil.
 func (t *table) owner(host string) *resource.Domain {
 	if rank, ok := t.hosts().Find(host); ok {
 		return t.ranked[rank].res
@@ -100,13 +100,13 @@ func (t *table) owner(host string) *resource.Domain {
 	return nil
 }
 
-// ruling is what a domain says about certificates for a text of its patterns.
+// ruling is a domain's decision on issuance for one of its patterns.
 type ruling struct {
 	*entry
 	allows bool
 }
 
-// decide enters a ruling. The first that allows certificates stands, or else the first.
+// decide adds a ruling. The first that allows issuance wins, or else the first.
 func decide(rulings map[string]ruling, text string, e *entry, allows bool) {
 	if before, ok := rulings[text]; !ok || allows && !before.allows {
 		rulings[text] = ruling{e, allows}
@@ -127,7 +127,7 @@ func (t *table) enterOwn(e *entry) {
 	}
 }
 
-// namesOf are the names and addresses that a certificate is for, as hosts are compared.
+// namesOf returns a certificate's DNS names and IP addresses, normalized like hosts.
 func namesOf(cert *tls.Certificate) []string {
 	var names []string
 	for _, name := range cert.Leaf.DNSNames {
@@ -140,8 +140,8 @@ func namesOf(cert *tls.Certificate) []string {
 	return slices.Compact(names)
 }
 
-// ruling is what is said about certificates for a name: of the domains whose patterns match it as a
-// name or by its end, that with the most specific pattern says it. ok is false if there is none.
+// ruling returns the decision for name of the domain with the most specific exact or suffix pattern that matches it.
+// ok is false if there is none.
 func (t *table) ruling(name string) (r ruling, ok bool) {
 	if r, ok := t.exact[name]; ok {
 		return r, true
@@ -156,8 +156,8 @@ func (t *table) ruling(name string) (r ruling, ok bool) {
 	return ruling{}, false
 }
 
-// pattern is what a name is served with a certificate for: the name, or what follows the star of the
-// wildcard that it is under. ok is false if no domain has it.
+// pattern returns the pattern under which name gets its certificate: the name itself, or the suffix after the * of
+// its wildcard. ok is false if no domain matches.
 func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
 	r, ok := t.ruling(name)
 	if e := t.own(name, now); e != nil {
@@ -171,15 +171,15 @@ func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
 			return p.Text, true
 		}
 	}
-	if dot := strings.IndexByte(name, '.'); r.own != nil && dot > 0 { // that is how far its certificate goes
+	if dot := strings.IndexByte(name, '.'); r.own != nil && dot > 0 { // a wildcard certificate covers one label
 		return name[dot:], true
 	}
 	return name, true
 }
 
-// own is the domain whose own certificate a name is served with, or nil: one of the namespace that
-// requests for the name are routed in. What can be used and is valid now comes before what is not,
-// and a certificate for the name before one for all names of its parent.
+// own returns the domain whose custom certificate is served for name, or nil. Only domains in the namespace that the
+// name is routed to qualify. A usable, currently valid certificate is preferred, and then an exact one over a
+// wildcard.
 func (t *table) own(name string, now time.Time) *entry {
 	exact, valid := t.pick(t.named[name], name, now)
 	if valid {
@@ -195,8 +195,8 @@ func (t *table) own(name string, now time.Time) *entry {
 	return exact
 }
 
-// pick chooses one of some domains with a certificate for a name, or none, and tells whether it can be
-// used now.
+// pick returns the best candidate for name, or nil, and reports whether its certificate is usable and currently
+// valid.
 func (t *table) pick(candidates []*entry, name string, now time.Time) (first *entry, valid bool) {
 	for _, e := range candidates {
 		if !e.matches(name) || !t.routes(e, name) {
@@ -212,7 +212,7 @@ func (t *table) pick(candidates []*entry, name string, now time.Time) (first *en
 	return first, false
 }
 
-// routes tells whether requests for a name are routed in the namespace of a domain.
+// routes reports whether requests for a name are routed in the namespace of a domain.
 func (t *table) routes(e *entry, name string) bool {
 	owner := t.owner(name)
 	return owner != nil && owner.Namespace == e.res.Namespace

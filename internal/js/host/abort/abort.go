@@ -1,6 +1,5 @@
-// Package abort has the web's AbortController and AbortSignal, and as much of Event
-// and EventTarget as these need: events do not bubble. They are written in
-// JavaScript, which a VM runs when it first needs one; Go code can listen to signals.
+// Package abort implements AbortController and AbortSignal, and the parts of Event and EventTarget that they need:
+// events do not bubble. The classes are written in JavaScript and loaded on first use. Go code can listen to signals.
 package abort
 
 import (
@@ -25,7 +24,7 @@ var script = native.NewScript("AbortSignal", code, native.Needs(
 	native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value { return vm.Runtime().ToValue(vm.Call()) }),
 ))
 
-// Globals are the classes.
+// Globals returns the classes.
 func Globals() []js.Global {
 	return script.Exports("AbortController", "AbortSignal", "CustomEvent", "Event", "EventTarget")
 }
@@ -36,8 +35,7 @@ func New(vm *js.VM) *goja.Object { return script.Call(vm, "create").ToObject(vm.
 // Abort aborts a signal with an AbortError as the reason.
 func Abort(vm *js.VM, signal *goja.Object) { script.Call(vm, "abort", signal) }
 
-// Signal is the AbortSignal that v is; anything else throws. what stands in front of
-// the message.
+// Signal returns v as an AbortSignal, or throws a TypeError whose message begins with what.
 func Signal(vm *js.VM, what string, v goja.Value) *goja.Object {
 	if script.Is(vm, "is", v) {
 		return v.ToObject(vm.Runtime())
@@ -46,7 +44,7 @@ func Signal(vm *js.VM, what string, v goja.Value) *goja.Object {
 	return nil
 }
 
-// Aborted tells whether a signal has been aborted, and why.
+// Aborted reports whether a signal has been aborted, and returns the reason.
 func Aborted(signal *goja.Object) (reason goja.Value, aborted bool) {
 	if !native.Truthy(signal.Get("aborted")) {
 		return nil, false
@@ -54,9 +52,8 @@ func Aborted(signal *goja.Object) (reason goja.Value, aborted bool) {
 	return signal.Get("reason"), true
 }
 
-// Listen has fn called, on the goroutine of the VM, when the running call aborts a
-// signal, unless ctx is done by then. What is left of ended ones is dropped when
-// others listen.
+// Listen arranges for fn to be called on the VM's goroutine when the running call aborts signal, unless ctx is done by
+// then. Expired listeners are removed when new ones are added.
 func Listen(ctx context.Context, vm *js.VM, signal *goja.Object, fn func(reason goja.Value)) {
 	run := vm.Func("abort", 1, func(call goja.FunctionCall) goja.Value {
 		fn(call.Argument(0))

@@ -1,5 +1,5 @@
-// Package blob has the web's Blob, File and FormData. They are written in JavaScript, which a VM runs
-// when it first needs one; Go code can write forms as bodies, and read those of others.
+// Package blob implements Blob, File and FormData. The classes are written in JavaScript and loaded on first use. Go
+// code can encode forms as bodies and parse bodies as forms.
 package blob
 
 import (
@@ -29,10 +29,10 @@ var script = native.NewScript("Blob", source, native.Needs(
 	}),
 ))
 
-// Globals are the classes.
+// Globals returns the classes.
 func Globals() []js.Global { return script.Exports("Blob", "File", "FormData") }
 
-// toBytes gives the bytes of a part of a blob: its own if it has some, else those of its text.
+// toBytes returns the bytes of a blob part. A value that is not a buffer is converted to a string first.
 func toBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 	data, ok := vm.Bytes(call.Argument(0))
 	if !ok {
@@ -64,7 +64,7 @@ func dataArg(vm *js.VM, v goja.Value) []byte {
 	return data
 }
 
-// Body is what a Blob or a FormData sends as a body, and the type that it has by itself.
+// Body returns the content and the default Content-Type of a Blob or FormData that is used as a body.
 func Body(vm *js.VM, v goja.Value) (data []byte, kind string, ok bool) {
 	switch {
 	case script.Is(vm, "isBlob", v):
@@ -77,7 +77,7 @@ func Body(vm *js.VM, v goja.Value) (data []byte, kind string, ok bool) {
 	return nil, "", false
 }
 
-// New is a Blob of data, which belongs to it from now on.
+// New returns a Blob that takes ownership of data.
 func New(vm *js.VM, data []byte, kind string) goja.Value {
 	options := vm.Runtime().NewObject()
 	native.Set(vm, options, "type", vm.Runtime().ToValue(kind))

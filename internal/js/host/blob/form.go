@@ -16,10 +16,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// escape writes names of fields and files as browsers do.
+// escape escapes field names and file names as browsers do.
 var escape = strings.NewReplacer("\r\n", "%0D%0A", "\r", "%0D", "\n", "%0A", `"`, "%22")
 
-// unescape is the way back.
+// unescape reverses escape.
 var unescape = strings.NewReplacer("%0D", "\r", "%0A", "\n", "%22", `"`)
 
 // encode writes a FormData as multipart/form-data.
@@ -46,7 +46,7 @@ func encode(vm *js.VM, form goja.Value) (data []byte, kind string) {
 	return buf.Bytes(), w.FormDataContentType()
 }
 
-// Form reads a body of that type into a FormData.
+// Form parses a body with the Content-Type kind into a FormData.
 func Form(vm *js.VM, data []byte, kind string) goja.Value {
 	form := native.Rethrow(vm.Runtime().New(script.Object(vm).Get("FormData")))
 	add := native.Callback(vm, "append", form.Get("append"))

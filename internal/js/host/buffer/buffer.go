@@ -1,8 +1,6 @@
-// Package buffer is Node's class Buffer, as a global and as the module "buffer": a
-// Uint8Array with text encodings and binary numbers. Everything works on the bytes
-// in place, in Go, and methods are made when they are first used. Numbers of 64
-// bits are not here, as the language has no BigInt, nor are blobs, pools of memory
-// and what Node calls transcoding.
+// Package buffer implements Node's Buffer, as a global and as the module "buffer": a Uint8Array with string encodings
+// and binary number accessors. Methods operate on the bytes in place, in Go, and are created on first use. The BigInt
+// accessors, blobs, memory pools and transcode are not implemented.
 package buffer
 
 import (
@@ -19,7 +17,7 @@ func Global() js.Global {
 	return js.Global{Name: "Buffer", New: func(vm *js.VM) goja.Value { return classOf(vm).ctor }}
 }
 
-// Module returns the module "buffer". Exports of others, such as atob, are its own as well.
+// Module returns the module "buffer", which also re-exports others, such as atob.
 func Module(others ...js.Export) js.Module {
 	constants := func(vm *js.VM) goja.Value {
 		obj := vm.Runtime().NewObject()
@@ -31,20 +29,20 @@ func Module(others ...js.Export) js.Module {
 		Global(),
 		{Name: "constants", New: constants},
 		{Name: "kMaxLength", New: maxLength},
-		{Name: "SlowBuffer", New: Global().New}, // old packages look at it
+		{Name: "SlowBuffer", New: Global().New}, // old packages check for it
 	}, others...)}
 }
 
 func maxLength(vm *js.VM) goja.Value { return vm.Runtime().ToValue(vm.Limits().Heap) }
 
 const (
-	// maxText is how long a string may get that is made of bytes.
+	// maxText is the maximum length of a string that is decoded from bytes.
 	maxText = 32 << 20
-	// maxItems is how many elements of an array one call reads.
+	// maxItems is the most array elements that one call reads.
 	maxItems = 5_000_000
 )
 
-// class is Buffer on one VM.
+// class is the Buffer class of one VM.
 type class struct {
 	vm    *js.VM
 	ctor  *goja.Object
@@ -75,7 +73,7 @@ func newClass(vm *js.VM) *class {
 	return c
 }
 
-// construct is new Buffer(…): what Uint8Array takes, and text.
+// construct implements new Buffer(…), which accepts a string or the arguments of Uint8Array.
 func (c *class) construct(call goja.ConstructorCall) *goja.Object {
 	if goja.IsString(call.Argument(0)) {
 		call.Arguments = []goja.Value{c.vm.ArrayBuffer(c.encode(call.Argument(0), call.Argument(1)))}
@@ -87,18 +85,18 @@ func (c *class) construct(call goja.ConstructorCall) *goja.Object {
 	return native.Rethrow(c.bytes(target, call.Arguments...))
 }
 
-// object is a Buffer over b, which belongs to the script from now on.
+// object returns a Buffer backed by b. The script takes ownership of b.
 func (c *class) object(b []byte) goja.Value { return c.view(c.vm.ArrayBuffer(b)) }
 
-// view is a Buffer over an ArrayBuffer, from an offset, with a length.
+// view returns a Buffer for the arguments (arrayBuffer, offset, length).
 func (c *class) view(args ...goja.Value) goja.Value {
 	return native.Rethrow(c.bytes(c.ctor, args...))
 }
 
-// this is the bytes that a method was called on.
+// this returns the bytes of a method's receiver.
 func (c *class) this(call goja.FunctionCall) []byte { return c.data("this method", call.This) }
 
-// data is the bytes of a Buffer or another view of bytes, not of text.
+// data returns the bytes of a Buffer or another view. It throws for other values, including strings.
 func (c *class) data(what string, v goja.Value) []byte {
 	if obj, ok := v.(*goja.Object); ok {
 		if b, ok := c.vm.Bytes(obj); ok && obj.ClassName() != "String" {
@@ -109,7 +107,7 @@ func (c *class) data(what string, v goja.Value) []byte {
 	return nil
 }
 
-// size is a number of bytes to allocate.
+// size validates and returns an allocation size in bytes.
 func (c *class) size(what string, v goja.Value) int {
 	n := v.ToFloat()
 	if !goja.IsNumber(v) {
@@ -119,7 +117,7 @@ func (c *class) size(what string, v goja.Value) int {
 	return int(n)
 }
 
-// room throws if n bytes are more than a script may have, or less than none.
+// room throws if n is negative or exceeds the heap limit.
 func (c *class) room(what string, n float64) {
 	if limit := c.vm.Limits().Heap; !(n >= 0 && n <= float64(limit)) {
 		c.outOfRange("%s: the size %v is out of range, expected 0 to %d", what, n, limit)
@@ -130,8 +128,7 @@ func (c *class) outOfRange(format string, args ...any) {
 	c.vm.Throw(&js.RangeError{Message: fmt.Sprintf(format, args...)})
 }
 
-// between is an optional index within 0 and limit; like Node, it brings what is
-// outside of them back in. fallback is for an argument that is missing.
+// between clamps an optional index to [0, limit], as Node does. It returns fallback if v is missing.
 func between(v goja.Value, fallback, limit int) int {
 	if native.Missing(v) {
 		return fallback

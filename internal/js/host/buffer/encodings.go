@@ -13,17 +13,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// encoding is how text stands for bytes.
+// encoding is a Buffer string encoding.
 type encoding struct {
 	names  []string
-	decode func(goja.String) []byte        // text to bytes; what makes no sense ends it, or is skipped
-	encode func(*js.VM, []byte) goja.Value // bytes to text
-	width  float64                         // UTF-16 units of text per byte, at most
-	// char is how many bytes a character takes, of which no part is written; 0 if that varies.
+	decode func(goja.String) []byte        // string to bytes; stops at or skips invalid input
+	encode func(*js.VM, []byte) goja.Value // bytes to string
+	width  float64                         // maximum UTF-16 code units per byte
+	// char is the size of a character in bytes, or 0 if it varies. Partial characters are never written.
 	char int
 }
 
-// encodings begin with the one that is meant where none is named, which is UTF-8.
+// encodings lists the supported encodings. The first, UTF-8, is the default.
 var encodings = []encoding{
 	{[]string{"utf8", "utf-8"}, func(s goja.String) []byte { return []byte(s.String()) }, inGo(native.UTF8), 1, 0},
 	{[]string{"hex"}, fromHex, inGo(hex.EncodeToString), 2, 1},
@@ -34,7 +34,7 @@ var encodings = []encoding{
 	{[]string{"utf16le", "utf-16le", "ucs2", "ucs-2"}, toUTF16, fromUTF16, 0.5, 2},
 }
 
-// find is the encoding of a name, or nil.
+// find returns the named encoding, or nil.
 func find(name goja.Value) *encoding {
 	lower := strings.ToLower(name.String())
 	for i := range encodings {
@@ -45,7 +45,7 @@ func find(name goja.Value) *encoding {
 	return nil
 }
 
-// encodingOf is the encoding that a script has named; UTF-8 if it has not.
+// encodingOf returns the encoding that v names, or UTF-8 if v is missing.
 func (c *class) encodingOf(v goja.Value) *encoding {
 	if native.Missing(v) {
 		return &encodings[0]
@@ -57,7 +57,7 @@ func (c *class) encodingOf(v goja.Value) *encoding {
 	return e
 }
 
-// encode is the bytes that text stands for.
+// encode converts the string v to bytes in the named encoding.
 func (c *class) encode(v, name goja.Value) []byte {
 	s, ok := v.ToString().(goja.String)
 	if !ok {
@@ -66,7 +66,7 @@ func (c *class) encode(v, name goja.Value) []byte {
 	return c.encodingOf(name).decode(s)
 }
 
-// inGo makes a function for scripts of one that makes a string of bytes.
+// inGo adapts a Go encoder to return a JavaScript string.
 func inGo(fn func([]byte) string) func(*js.VM, []byte) goja.Value {
 	return func(vm *js.VM, b []byte) goja.Value { return vm.Runtime().ToValue(fn(b)) }
 }
@@ -79,7 +79,7 @@ func lowBytes(s goja.String) []byte {
 	return b
 }
 
-// units makes a character of the low bits of each byte.
+// units returns an encoder that maps each masked byte to one code unit.
 func units(mask byte) func(*js.VM, []byte) goja.Value {
 	return func(_ *js.VM, b []byte) goja.Value {
 		units := make([]uint16, len(b))
@@ -106,7 +106,7 @@ func fromUTF16(_ *js.VM, b []byte) goja.Value {
 	return goja.StringFromUTF16(units)
 }
 
-// fromHex decodes up to the first character that is no hexadecimal digit.
+// fromHex decodes up to the first character that is not a hexadecimal digit.
 func fromHex(s goja.String) []byte {
 	digits := s.String()
 	b := make([]byte, len(digits)/2)
@@ -131,9 +131,9 @@ func fromBase64(s goja.String) []byte {
 		}
 		return -1
 	}, digits)
-	if len(digits)%4 == 1 { // six bits are no byte
+	if len(digits)%4 == 1 { // six bits are less than a byte
 		digits = digits[:len(digits)-1]
 	}
-	b, _ := base64.RawStdEncoding.DecodeString(digits) // nothing is left that it could not decode
+	b, _ := base64.RawStdEncoding.DecodeString(digits) // only valid characters remain
 	return b
 }

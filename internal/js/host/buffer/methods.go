@@ -35,13 +35,13 @@ var methods = func() map[string]native.Method[*class] {
 	return all
 }()
 
-// part is bytes from start to end, which are optional arguments.
+// part slices b by the optional arguments start and end.
 func part(b []byte, start, end goja.Value) []byte {
 	to := between(end, len(b), len(b))
 	return b[min(between(start, 0, len(b)), to):to]
 }
 
-// toString is toString(encoding, start, end).
+// toString implements toString(encoding, start, end).
 func (c *class) toString(call goja.FunctionCall) goja.Value {
 	e := c.encodingOf(call.Argument(0))
 	b := part(c.this(call), call.Argument(1), call.Argument(2))
@@ -51,7 +51,7 @@ func (c *class) toString(call goja.FunctionCall) goja.Value {
 	return e.encode(c.vm, b)
 }
 
-// toJSON is {type: "Buffer", data: [numbers]}.
+// toJSON returns {type: "Buffer", data: [numbers]}.
 func (c *class) toJSON(call goja.FunctionCall) goja.Value {
 	b := c.this(call)
 	if len(b) > maxItems {
@@ -71,14 +71,14 @@ func (c *class) equals(call goja.FunctionCall) goja.Value {
 	return c.vm.Runtime().ToValue(bytes.Equal(c.this(call), c.data("equals", call.Argument(0))))
 }
 
-// compare is compare(target, targetStart, targetEnd, sourceStart, sourceEnd).
+// compare implements compare(target, targetStart, targetEnd, sourceStart, sourceEnd).
 func (c *class) compare(call goja.FunctionCall) goja.Value {
 	target := part(c.data("compare", call.Argument(0)), call.Argument(1), call.Argument(2))
 	return c.vm.Runtime().ToValue(bytes.Compare(part(c.this(call), call.Argument(3), call.Argument(4)), target))
 }
 
-// write is write(text, offset, length, encoding), of which any but the text may be
-// left out. It returns how many bytes there was room for, in whole characters.
+// write implements write(string, offset, length, encoding); only the string is required. It writes whole characters and
+// returns the number of bytes written.
 func (c *class) write(call goja.FunctionCall) goja.Value {
 	b, args := c.this(call), slices.Clone(call.Arguments)
 	if len(args) == 0 || !goja.IsString(args[0]) {
@@ -101,20 +101,20 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 		if e.char > 0 {
 			data = data[:len(data)/e.char*e.char]
 		} else {
-			data = data[:len(strings.ToValidUTF8(string(data), ""))] // it was valid, but for its new end
+			data = data[:len(strings.ToValidUTF8(string(data), ""))] // only the truncated end can be invalid
 		}
 	}
 	return c.vm.Runtime().ToValue(copy(b, data))
 }
 
-// copy is copy(target, targetStart, sourceStart, sourceEnd).
+// copy implements copy(target, targetStart, sourceStart, sourceEnd).
 func (c *class) copy(call goja.FunctionCall) goja.Value {
 	source, target := c.this(call), c.data("copy", call.Argument(0))
 	at := between(call.Argument(1), 0, len(target))
 	return c.vm.Runtime().ToValue(copy(target[at:], part(source, call.Argument(2), call.Argument(3))))
 }
 
-// fill is fill(value, start, end, encoding), of which start and end may be left out.
+// fill implements fill(value, start, end, encoding); start and end are optional.
 func (c *class) fill(call goja.FunctionCall) goja.Value {
 	b, start, end, name := c.this(call), call.Argument(1), call.Argument(2), call.Argument(3)
 	switch {
@@ -127,7 +127,7 @@ func (c *class) fill(call goja.FunctionCall) goja.Value {
 	return call.This
 }
 
-// fillWith repeats a value in b: text, bytes or a number.
+// fillWith fills b with a repeated string, buffer or number.
 func (c *class) fillWith(b []byte, v, name goja.Value) {
 	pattern := c.pattern(v, name)
 	if len(pattern) == 0 {
@@ -139,7 +139,7 @@ func (c *class) fillWith(b []byte, v, name goja.Value) {
 	}
 }
 
-// pattern is what a value stands for where bytes are filled with it or searched for.
+// pattern converts a fill or search value to bytes.
 func (c *class) pattern(v, name goja.Value) []byte {
 	switch _, object := v.(*goja.Object); {
 	case goja.IsString(v):
@@ -150,14 +150,14 @@ func (c *class) pattern(v, name goja.Value) []byte {
 	return []byte{byte(v.ToInteger())}
 }
 
-// slice shares the memory, as it does in Node, unlike that of Uint8Array.
+// slice returns a view of the same memory, as in Node and unlike Uint8Array.prototype.slice.
 func (c *class) slice(call goja.FunctionCall) goja.Value {
 	c.this(call)
 	this := call.This.(*goja.Object)
 	return native.Invoke(native.Callback(c.vm, "subarray", this.Get("subarray")), this, call.Arguments...)
 }
 
-// index makes indexOf(value, from, encoding) and lastIndexOf.
+// index returns the implementation of indexOf(value, from, encoding) or lastIndexOf.
 func index(last bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b, from, name := c.this(call), call.Argument(1), call.Argument(2)
@@ -189,7 +189,7 @@ func index(last bool) func(*class, goja.FunctionCall) goja.Value {
 	}
 }
 
-// swap makes the functions that reverse each group of n bytes.
+// swap returns a method that reverses each group of n bytes.
 func swap(n int) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b := c.this(call)

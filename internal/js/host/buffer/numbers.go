@@ -11,14 +11,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// number is how one kind of number stands in bytes.
+// number describes a binary number format.
 type number struct {
 	name string
-	size int // in bytes; 0: an argument
-	// read and write convert from and to the bits, of a number of size bytes.
+	size int // in bytes; 0 if given by an argument
+	// read and write convert from and to the bits of a size-byte number.
 	read  func(bits uint64, size int) any
 	write func(f float64) uint64
-	// bounds are the least and the greatest that fits; nil where everything does.
+	// bounds returns the representable range. It is nil if any value is accepted.
 	bounds func(size int) (least, greatest float64)
 }
 
@@ -55,8 +55,7 @@ func writeFloat(f float64) uint64 { return uint64(math.Float32bits(float32(f))) 
 
 func readDouble(bits uint64, _ int) any { return math.Float64frombits(bits) }
 
-// numberMethods are readUInt8 to writeDoubleBE. Those of whole numbers are also
-// spelled Uint.
+// numberMethods returns readUInt8 through writeDoubleBE. Each UInt method has a Uint alias.
 func numberMethods() map[string]native.Method[*class] {
 	all := map[string]native.Method[*class]{}
 	for i := range numbers {
@@ -109,7 +108,7 @@ func writer(name string, n *number, big bool) func(*class, goja.FunctionCall) go
 	}
 }
 
-// place is the bytes of a number at an offset, and where they end.
+// place returns the bytes of the number at offset, and the offset after them.
 func (c *class) place(name string, b []byte, size int, offset, length goja.Value) ([]byte, int) {
 	if size == 0 {
 		n := length.ToFloat()

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// statics are the functions of the class itself.
+// statics are the static methods of Buffer.
 var statics = map[string]native.Method[*class]{
 	"from":            {Arity: 3, Call: (*class).from},
 	"alloc":           {Arity: 3, Call: alloc("Buffer.alloc")},
@@ -30,16 +30,16 @@ var statics = map[string]native.Method[*class]{
 	}},
 }
 
-// from is Buffer.from(text, encoding), Buffer.from(arrayBuffer, offset, length), which
-// shares the memory, and Buffer.from(x) of a Buffer, a list of numbers, what toJSON of
-// a Buffer gives, and of objects whose valueOf is one of these, which copy.
+// from implements Buffer.from. Given (arrayBuffer, offset, length), it shares the memory. It copies (string, encoding),
+// a Buffer, an array of numbers and the result of Buffer's toJSON. It also accepts an object whose valueOf returns one
+// of these.
 func (c *class) from(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	made := c.fromPlain(call)
 	if obj, ok := v.(*goja.Object); ok && made == nil {
 		if value, ok := goja.AssertFunction(obj.Get("valueOf")); ok {
 			call.Arguments = append([]goja.Value{native.Invoke(value, obj)}, call.Arguments[1:]...)
-			made = c.fromPlain(call) // whose own valueOf does not count
+			made = c.fromPlain(call) // valueOf is applied only once
 		}
 	}
 	if made == nil {
@@ -48,7 +48,7 @@ func (c *class) from(call goja.FunctionCall) goja.Value {
 	return made
 }
 
-// fromPlain is from of all but objects with a valueOf; nil for what is none of it.
+// fromPlain is like from, but does not call valueOf. It returns nil for an unsupported value.
 func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if goja.IsString(v) {
@@ -73,7 +73,7 @@ func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	return nil
 }
 
-// list is the low bytes of the numbers in an array.
+// list returns the low byte of each number in an array.
 func (c *class) list(obj *goja.Object) []byte {
 	n := obj.Get("length").ToFloat()
 	if n > maxItems {
@@ -88,7 +88,7 @@ func (c *class) list(obj *goja.Object) []byte {
 	return b
 }
 
-// alloc makes the functions that allocate. None leaves memory uncleared.
+// alloc returns an allocating method. All of them zero the memory.
 func alloc(name string) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b := make([]byte, c.size(name, call.Argument(0)))
@@ -99,7 +99,7 @@ func alloc(name string) func(*class, goja.FunctionCall) goja.Value {
 	}
 }
 
-// concat is Buffer.concat(list, length).
+// concat implements Buffer.concat(list, length).
 func (c *class) concat(call goja.FunctionCall) goja.Value {
 	var parts [][]byte
 	total := 0
@@ -125,7 +125,7 @@ func (c *class) concat(call goja.FunctionCall) goja.Value {
 	return c.object(b)
 }
 
-// byteLength is Buffer.byteLength(text, encoding), or the length of bytes.
+// byteLength implements Buffer.byteLength(string, encoding), which also accepts a buffer.
 func (c *class) byteLength(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if goja.IsString(v) {

@@ -1,5 +1,5 @@
-// Package clone is the global structuredClone. It copies what the language itself
-// has; objects of the host, such as requests and keys, cannot be cloned.
+// Package clone implements structuredClone for ECMAScript's own types. Host objects, such as requests and keys, cannot
+// be cloned.
 package clone
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Global returns the global.
+// Global returns the global structuredClone.
 func Global() js.Global {
 	return js.Global{Name: "structuredClone", New: func(vm *js.VM) goja.Value { return script.Object(vm) }}
 }
@@ -28,7 +28,7 @@ var script = native.NewScript("structuredClone", source, func(vm *js.VM) []goja.
 	return []goja.Value{fn("classify", classify), fn("share", share), fn("detach", detach), fn("refuse", refuse)}
 })
 
-// classify names what v is to be cloned as.
+// classify returns the type to clone v as, or throws a DataCloneError.
 func classify(vm *js.VM, v goja.Value) goja.Value {
 	if kind := kindOf(v); kind != "" {
 		return vm.Runtime().ToValue(kind)
@@ -37,7 +37,7 @@ func classify(vm *js.VM, v goja.Value) goja.Value {
 	return nil
 }
 
-// kindOf is "" for what cannot be cloned.
+// kindOf returns the type to clone v as, or "" if it cannot be cloned.
 func kindOf(v goja.Value) string {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -83,7 +83,7 @@ func kindOf(v goja.Value) string {
 	return ""
 }
 
-// share is another ArrayBuffer over the same memory.
+// share returns a new ArrayBuffer over the same memory.
 func share(vm *js.VM, v goja.Value) goja.Value {
 	b, ok := vm.Bytes(v)
 	if !ok {
@@ -92,7 +92,6 @@ func share(vm *js.VM, v goja.Value) goja.Value {
 	return vm.ArrayBuffer(b)
 }
 
-// detach takes its memory from an ArrayBuffer.
 func detach(_ *js.VM, v goja.Value) goja.Value {
 	if b, ok := v.Export().(goja.ArrayBuffer); ok {
 		b.Detach()

@@ -1,6 +1,5 @@
-// Package crypto is the module "dgate/crypto": digests, HMACs and random values,
-// computed in Go. It has no ciphers, signatures or keys: those are in the web's
-// crypto.subtle, which is package webcrypto.
+// Package crypto implements the module "dgate/crypto": digests, HMACs and random values. Ciphers, signatures and keys
+// are in crypto.subtle; see package webcrypto.
 package crypto
 
 import (
@@ -16,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// maxRandom is how many random bytes one call gives.
+// maxRandom is the most random bytes that one call returns.
 const maxRandom = 1 << 20
 
 // Module returns the module.
@@ -52,7 +51,7 @@ func createHmac(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return newHasher(vm, hmac.New(a.new, input(vm, "createHmac", call.Argument(1))))
 }
 
-// hmacOf is hmac(algorithm, key, data, encoding).
+// hmacOf implements hmac(algorithm, key, data, encoding).
 func hmacOf(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := algorithmArg(vm, "hmac", call.Argument(0))
 	h := hmac.New(a.new, input(vm, "hmac", call.Argument(1)))
@@ -78,7 +77,7 @@ func randomBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.ArrayBuffer(b)
 }
 
-// randomInt is randomInt(max) or randomInt(min, max): an integer n with min <= n < max.
+// randomInt implements randomInt(max) and randomInt(min, max), which return an integer n with min <= n < max.
 func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 	low, high := 0.0, call.Argument(0).ToFloat()
 	if len(call.Arguments) > 1 && !goja.IsUndefined(call.Argument(1)) {
@@ -96,7 +95,7 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(int64(low) + n.Int64())
 }
 
-// randomUUID is a random UUID, version 4.
+// randomUUID returns a version 4 UUID.
 func randomUUID(vm *js.VM, _ goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(uuid.Must(uuid.NewRandomFromReader(vm.Random("uuid"))).String())
 }
@@ -105,14 +104,14 @@ func hexEncode(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(hex.EncodeToString(input(vm, "hexEncode", call.Argument(0))))
 }
 
-// timingSafeEqual tells whether two texts or bytes are the same, in a time that
-// depends on their lengths only, which therefore should not be secret.
+// timingSafeEqual reports whether two strings or buffers are equal. Its running time depends only on their lengths,
+// which therefore should not be secret.
 func timingSafeEqual(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a, b := input(vm, "timingSafeEqual", call.Argument(0)), input(vm, "timingSafeEqual", call.Argument(1))
 	return vm.Runtime().ToValue(hmac.Equal(a, b))
 }
 
-// input is data that a script gave: text, as UTF-8, or bytes.
+// input returns the bytes of a string (as UTF-8) or buffer argument.
 func input(vm *js.VM, what string, v goja.Value) []byte {
 	data, ok := vm.Bytes(v)
 	if !ok {

@@ -48,10 +48,10 @@ func algorithmArg(vm *js.VM, what string, v goja.Value) algorithm {
 	return algorithm{}
 }
 
-// write hashes data, which does not count as the script's computing if it is much.
+// write hashes data. The time for large inputs is not charged to the CPU limit.
 func write(vm *js.VM, h hash.Hash, data []byte) { vm.Work(len(data), func() { h.Write(data) }) }
 
-// digest is a sum in the encoding that a script wants; an ArrayBuffer without one.
+// digest returns sum in the requested encoding, or as an ArrayBuffer if there is none.
 func digest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
 	if goja.IsUndefined(encoding) || goja.IsNull(encoding) {
 		return vm.ArrayBuffer(sum)
@@ -91,8 +91,8 @@ func methodsOf(vm *js.VM) *methods {
 	}).(*methods)
 }
 
-// newHasher is an object with update(data), which returns it, and digest(encoding),
-// which may be asked for again, also after further updates.
+// newHasher returns an object with the methods update(data), which is chainable, and digest(encoding), which may be
+// called repeatedly, even after further updates.
 func newHasher(vm *js.VM, h hash.Hash) goja.Value {
 	return vm.Runtime().NewDynamicObject(&hasher{h: h, methods: methodsOf(vm)})
 }

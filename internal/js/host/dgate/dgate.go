@@ -1,6 +1,5 @@
-// Package dgate is the module "dgate": fail, sleep, asyncSleep and retry. The other
-// modules "dgate/…" also appear on it, as dgate.http and so on; they are packages
-// of their own.
+// Package dgate implements the module "dgate": fail, sleep, asyncSleep and retry. It also re-exports the "dgate/…"
+// modules of other packages, as dgate.http and so on.
 package dgate
 
 import (
@@ -16,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Module returns the module, which has more exports of other packages. Each of others whose name is "dgate/x"
-// becomes an export x.
+// Module returns the module, with the additional exports in more. Each module in others named "dgate/x" becomes an
+// export x.
 func Module(others []js.Module, more ...js.Export) js.Module {
 	exports := append(slices.Clip(more),
 		native.Function("fail", 1, fail),
@@ -33,8 +32,7 @@ func Module(others []js.Module, more ...js.Export) js.Module {
 	return js.Module{Name: "dgate", Exports: exports}
 }
 
-// failure is an error that scripts see as a GoError, which is what fail has always
-// thrown; the name is goja's, for errors that come from Go.
+// failure is an error that scripts see as a GoError, goja's class for errors from Go. fail throws it for compatibility.
 type failure string
 
 func (f failure) Error() string { return string(f) }
@@ -52,7 +50,7 @@ func fail(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return nil
 }
 
-// pause waits, or fails when ctx ends before.
+// pause waits for d, or returns an error if ctx is done first.
 func pause(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return nil
@@ -65,7 +63,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// sleep waits, and the script with it.
+// sleep blocks the script for the given duration.
 func sleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 	d := native.Duration(vm, "sleep", call.Argument(0))
 	ctx := vm.Context()
@@ -75,7 +73,7 @@ func sleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// asyncSleep returns a promise that is fulfilled after the time.
+// asyncSleep returns a promise that is fulfilled after the given duration.
 func asyncSleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 	d := native.Duration(vm, "asyncSleep", call.Argument(0))
 	return js.Async(vm,

@@ -12,15 +12,14 @@ import (
 // maxRetries bounds how often one retry calls its function.
 const maxRetries = 10000
 
-// retrier is one call of retry(n, fn): fn(0), fn(1), … until a result is truthy.
-// It is done with the first such result, with null when there was none, or with
-// what the last call has thrown. If fn is asynchronous, so is the whole.
+// retrier is the state of retry(n, fn), which calls fn(0), fn(1), … until a result is truthy. retry returns that
+// result, or null if there is none, or rethrows the exception of the last attempt. If fn is asynchronous, so is retry.
 type retrier struct {
 	vm   *js.VM
 	n    int
 	next int // the number of the next attempt
 	fn   goja.Callable
-	last goja.Value // what the last call has thrown, or nil
+	last goja.Value // the last attempt's exception, or nil
 }
 
 func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -54,7 +53,7 @@ func (r *retrier) run() goja.Value {
 	return goja.Null()
 }
 
-// try calls fn; nil means that it has thrown.
+// try calls fn, and returns nil if it throws.
 func (r *retrier) try(i int) goja.Value {
 	v, err := r.fn(goja.Undefined(), r.vm.Runtime().ToValue(i))
 	r.last = nil
@@ -63,13 +62,13 @@ func (r *retrier) try(i int) goja.Value {
 	}
 	var thrown *goja.Exception
 	if !errors.As(err, &thrown) {
-		panic(err) // interrupted: not for retry to catch
+		panic(err) // an interrupt, which retry must not catch
 	}
 	r.last = thrown.Value()
 	return nil
 }
 
-// async goes on from an attempt that has returned a promise.
+// async continues after an attempt that returned a promise.
 func (r *retrier) async(first goja.Value) goja.Value {
 	promise, resolve, reject := r.vm.NewPromise()
 	var fulfilled, rejected *goja.Object

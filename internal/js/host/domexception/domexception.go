@@ -1,6 +1,5 @@
-// Package domexception is the global DOMException: the class of the errors of web
-// standards, which scripts tell apart by name, such as "AbortError". It does not
-// decide when one is thrown.
+// Package domexception implements DOMException, the error class of web standards. Scripts distinguish its instances by
+// name, such as "AbortError". Other packages decide when to throw one.
 package domexception
 
 import (
@@ -13,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Global returns the global.
+// Global returns the global DOMException.
 func Global() js.Global { return js.Global{Name: "DOMException", New: class} }
 
 //go:embed domexception.js

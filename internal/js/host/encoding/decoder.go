@@ -19,8 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// charset is an encoding of text. decode returns the text of data, what is left of
-// it as it may go on, unless this is the end, and whether all of it made sense.
+// charset is a character encoding. decode returns the decoded string, any incomplete trailing bytes unless end is set,
+// and whether the input was valid.
 type charset struct {
 	name   string
 	decode func(data []byte, end bool) (text string, rest []byte, ok bool)
@@ -76,7 +76,7 @@ func decodeUTF16(order binary.ByteOrder) func(data []byte, end bool) (text strin
 			units[i] = order.Uint16(data[2*i:])
 		}
 		whole := 2 * len(units)
-		if n := len(units); !end && n > 0 && units[n-1]&0xfc00 == 0xd800 { // the first half of a pair
+		if n := len(units); !end && n > 0 && units[n-1]&0xfc00 == 0xd800 { // a leading surrogate
 			units, whole = units[:n-1], whole-2
 		}
 		runes := utf16.Decode(units)
@@ -122,7 +122,7 @@ func decodeMultiByte(t transform.Transformer) func(data []byte, end bool) (text 
 	}
 }
 
-// decoder is an object of class TextDecoder.
+// decoder is a TextDecoder instance.
 type decoder struct {
 	vm               *js.VM
 	charset          *charset
@@ -167,7 +167,7 @@ func charsetOf(vm *js.VM, v goja.Value) *charset {
 	return c
 }
 
-// decode is decode(data, {stream}).
+// decode implements decode(data, {stream}).
 func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 	var data []byte
 	if v := call.Argument(0); !goja.IsUndefined(v) {

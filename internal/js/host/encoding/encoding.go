@@ -29,14 +29,13 @@ func Text() []js.Export {
 	}
 }
 
-// The classes are kept under these keys, so that they are the same wherever they
-// are exported.
+// The classes are cached under these keys, so that every export refers to the same class.
 type (
 	encoderKey struct{}
 	decoderKey struct{}
 )
 
-// btoa encodes a string, each character of which stands for a byte, as base64.
+// btoa encodes a binary string, with one byte per character, as base64.
 func btoa(vm *js.VM, call goja.FunctionCall) goja.Value {
 	text := argument(vm, "btoa", call).String()
 	data := make([]byte, 0, len(text))
@@ -78,7 +77,7 @@ func argument(vm *js.VM, what string, call goja.FunctionCall) goja.Value {
 	return call.Arguments[0].ToString()
 }
 
-// newTextEncoder makes the class TextEncoder. Its objects have no state.
+// newTextEncoder creates the TextEncoder class. Its instances are stateless.
 func newTextEncoder(vm *js.VM) any {
 	rt := vm.Runtime()
 	class := rt.ToValue(func(goja.ConstructorCall) *goja.Object { return nil }).(*goja.Object)
@@ -110,8 +109,8 @@ func newTextEncoder(vm *js.VM) any {
 	return class
 }
 
-// encodeInto writes as many whole characters as there is room for. It returns how
-// many UTF-16 units of the text and bytes of the target that were.
+// encodeInto writes as many whole characters as fit. It returns the number of UTF-16 code units read and of bytes
+// written.
 func encodeInto(into []byte, text string) (read, written int) {
 	for _, r := range text {
 		if written+utf8.RuneLen(r) > len(into) {

@@ -13,34 +13,31 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
 )
 
-// Answer is a Response that a hook has returned: what is to be sent to the client.
-// Its content is either Body, which Go reads, or made by the script while it is
-// being sent, by Pump. There may be neither.
+// Answer is a Response that a hook has returned, to be sent to the client. Its content comes either from Body or, if
+// the script streams it, from Pump. It may also have no content.
 type Answer struct {
-	// Status is a status from 200 to 599.
+	// Status is the status code, from 200 to 599.
 	Status int
-	// Header is a copy, which belongs to the caller. Those that were about the
-	// connection the answer came by are not in it.
+	// Header is a copy that the caller owns. It excludes the hop-by-hop headers of a fetched response.
 	Header http.Header
-	// Body is nil if the script makes the content, and if there is none. It may be
-	// read on any goroutine and after the call has ended, and must be closed.
+	// Body is nil if the script streams the content or there is none. It may be read on any goroutine, even after the
+	// call has ended, and must be closed.
 	Body io.ReadCloser
-	// Size is the length of Body, -1 if that is not known.
+	// Size is the length of Body, or -1 if unknown.
 	Size int64
 
-	stream *goja.Object // what is pumped, nil if nothing is
+	stream *goja.Object // the source for Pump, or nil
 }
 
-// ErrNetwork is why a Response.error() is no answer.
+// ErrNetwork reports that a hook returned Response.error(), which cannot be sent.
 var ErrNetwork = errors.New("the response is a Response.error()")
 
-// AnswerOf returns the answer behind v, nil if v is no Response. Its body counts as
-// read. If it is that of an answer of fetch, then from now on the request behind it
-// ends with ctx, which should be that of the client, and not with the call.
+// AnswerOf converts v to an Answer, or returns nil if v is not a Response. It marks the body as used. If the body comes
+// from fetch, that request is then canceled with ctx, which should be the client's, instead of with the call.
 func AnswerOf(ctx context.Context, v goja.Value) (*Answer, error) {
 	r, ok := native.Data[*Response](v)
 	if !ok {
-		return nil, nil //nolint:nilnil // nil is no answer
+		return nil, nil //nolint:nilnil // nil means not a Response
 	}
 	if r.kind == "error" {
 		return nil, ErrNetwork
@@ -66,13 +63,12 @@ func AnswerOf(ctx context.Context, v goja.Value) (*Answer, error) {
 	return a, nil
 }
 
-// Scripted tells whether the script makes the content, so that it has to be pumped.
+// Scripted reports whether the script streams the content, so that the caller must use Pump.
 func (a *Answer) Scripted() bool { return a.stream != nil }
 
-// Pump gives write the content that the script makes, piece by piece, on the
-// goroutine of the VM; write must not keep it. It returns a promise that is fulfilled when all is written,
-// and rejected with what write or the script has failed with. It must be called
-// while the call runs, which then has to wait for the promise:
+// Pump passes each chunk that the script produces to write, on the VM's goroutine; write must not retain it. Pump
+// returns a promise that is fulfilled when all chunks are written, or rejected with the error of write or of the
+// stream. It must be called during the call, which must then await the promise:
 //
 //	var sent goja.Value
 //	err := run.Do(func() error {
@@ -89,5 +85,5 @@ func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
 	}, goja.Undefined)
 }
 
-// hopByHop are the headers that are about one connection only.
+// hopByHop lists the headers that apply to a single connection.
 var hopByHop = []string{"Connection", "Keep-Alive", "Proxy-Connection", "Proxy-Authenticate", "Proxy-Authorization", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}

@@ -13,14 +13,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
 )
 
-// body is the content of a Request or a Response: bytes, what Go reads, or a
-// stream. A nil body is none.
+// body is the content of a Request or a Response: bytes, a Go reader or a ReadableStream. A nil *body means no body.
 type body struct {
 	data   []byte       // the content, if there is neither src nor stream
-	shared bool         // data is also that of a clone
+	shared bool         // data is shared with a clone
 	src    *source      // the content, if there is no stream
-	stream *goja.Object // the ReadableStream that a script has seen, nil if it has not
-	done   bool         // read, or passed on
+	stream *goja.Object // the ReadableStream exposed to the script, or nil
+	done   bool         // consumed or transferred
 }
 
 var (
@@ -28,12 +27,12 @@ var (
 	errLocked = &js.TypeError{Message: "the body is locked: its stream has a reader"}
 )
 
-// used tells whether a body has been read from.
+// used reports whether the body has been read from.
 func (b *body) used(vm *js.VM) bool {
 	return b != nil && (b.done || b.stream != nil && stream.Disturbed(vm, b.stream))
 }
 
-// usable tells why a body cannot be read, if so.
+// usable returns an error if the body is used or locked.
 func (b *body) usable(vm *js.VM) error {
 	switch {
 	case b.used(vm):
@@ -44,7 +43,7 @@ func (b *body) usable(vm *js.VM) error {
 	return nil
 }
 
-// bodyOf reads a body that a script gives, and the type that it has by itself.
+// bodyOf converts a script's body argument, and returns its default Content-Type.
 func (c *classes) bodyOf(what string, v goja.Value) (b *body, kind string) {
 	if native.Missing(v) {
 		return nil, ""
@@ -79,7 +78,7 @@ func (b *body) open(vm *js.VM) *goja.Object {
 	case b.stream != nil:
 	case b.done:
 		b.stream = stream.New(vm, content{bytes.NewReader(nil), nil}, nil)
-		stream.Take(vm, b.stream) // so that it is used as well
+		stream.Take(vm, b.stream) // marks the stream as used too
 	case b.src != nil:
 		b.stream = stream.New(vm, b.src, b.src.fail)
 	default:
@@ -88,7 +87,7 @@ func (b *body) open(vm *js.VM) *goja.Object {
 	return b.stream
 }
 
-// content is bytes that can be had back from a stream.
+// content is a reader whose bytes can be recovered from the stream that wraps it.
 type content struct {
 	*bytes.Reader
 	data []byte
@@ -97,10 +96,10 @@ type content struct {
 // Close implements io.Closer.
 func (content) Close() error { return nil }
 
-// take passes the content on: b is used from now on.
+// take transfers the content to a new body, and marks b as used.
 func (b *body) take(vm *js.VM) (*body, error) {
 	if b == nil {
-		return nil, nil //nolint:nilnil // nil is no body
+		return nil, nil //nolint:nilnil // nil means no body
 	}
 	if err := b.usable(vm); err != nil {
 		return nil, err
@@ -125,7 +124,7 @@ func (b *body) take(vm *js.VM) (*body, error) {
 // clone returns a body with the same content.
 func (b *body) clone(vm *js.VM) (*body, error) {
 	if b == nil {
-		return nil, nil //nolint:nilnil // nil is no body
+		return nil, nil //nolint:nilnil // nil means no body
 	}
 	if err := b.usable(vm); err != nil {
 		return nil, err
@@ -139,7 +138,7 @@ func (b *body) clone(vm *js.VM) (*body, error) {
 	return &body{stream: two}, nil
 }
 
-// size is the length of the content, -1 if it is not known.
+// size returns the length of the content, or -1 if unknown.
 func (b *body) size() int64 {
 	switch {
 	case b == nil:
@@ -152,7 +151,7 @@ func (b *body) size() int64 {
 	return int64(len(b.data))
 }
 
-// reader is a content that Go can read, on any goroutine.
+// reader returns a reader of the content, for use on any goroutine.
 func (b *body) reader() io.ReadCloser {
 	if b.src != nil {
 		return b.src
@@ -160,12 +159,12 @@ func (b *body) reader() io.ReadCloser {
 	return content{bytes.NewReader(b.data), b.data}
 }
 
-// reads makes a method that reads the whole body.
+// reads returns a method that consumes the whole body.
 func reads(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
 	return readsTyped(func(vm *js.VM, data []byte, _ string) goja.Value { return convert(vm, data) })
 }
 
-// readsTyped makes one that also wants the type of the body.
+// readsTyped is like reads, but also passes the Content-Type to convert.
 func readsTyped(convert func(vm *js.VM, data []byte, kind string) goja.Value) native.Method[*classes] {
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		vm := c.vm
@@ -179,8 +178,7 @@ func readsTyped(convert func(vm *js.VM, data []byte, kind string) goja.Value) na
 	}}
 }
 
-// all returns a promise of what the whole content, which nothing else reads, is
-// converted to.
+// all reads the whole content, which must have no other reader, and returns a promise of the converted result.
 func (b *body) all(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	limit := vm.Limits().Body
 	switch {
@@ -211,12 +209,12 @@ func rejected(vm *js.VM, v goja.Value) goja.Value {
 	return promise
 }
 
-// settled is a promise of what data is converted to.
+// settled returns a settled promise of the converted data.
 func settled(vm *js.VM, data []byte, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	return native.Promise(vm, func() goja.Value { return convert(vm, data) })
 }
 
-// methods are those that a Request and a Response have.
+// methods are shared by Request and Response.
 var methods = map[string]native.Method[*classes]{
 	"clone":       {Call: clone},
 	"arrayBuffer": reads(func(vm *js.VM, data []byte) goja.Value { return vm.ArrayBuffer(data) }),

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
 )
 
-// build makes the request that is sent, with a content that nothing else reads.
+// build creates the outgoing request. b must have no other reader.
 func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 	target := *r.url
 	target.Fragment, target.RawFragment = "", ""
@@ -40,17 +40,16 @@ func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 	return req, nil
 }
 
-// pipe returns a reader of what a script writes into the stream of a body. When the
-// stream fails, the exchange is aborted with the reason.
+// pipe returns a reader of the body's stream. If the stream errors, the exchange is aborted with its reason.
 func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	vm := c.vm
 	r, w := io.Pipe()
 	context.AfterFunc(x.ctx, func() { _ = r.CloseWithError(context.Cause(x.ctx)) }) // or net/http waits for more
-	gone := false                                                                   // whether nobody reads r any more
+	gone := false                                                                   // whether the reader of r has stopped
 	sent := stream.Each(vm, b.stream, func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
 		return js.Async(vm, func(context.Context) (failed, err error) {
-			_, failed = w.Write(chunk) // when r is closed, at the latest at the end of the exchange
+			_, failed = w.Write(chunk) // fails once r is closed, at the latest when the exchange ends
 			return failed, nil
 		}, func(vm *js.VM, failed error) goja.Value {
 			if gone = failed != nil; gone {
@@ -64,14 +63,14 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	})
 	native.Catch(vm, sent, func(reason goja.Value) {
 		if !gone {
-			_ = w.CloseWithError(errAborted) // nor can this
+			_ = w.CloseWithError(errAborted) // it cannot fail
 			x.abort(reason)
 		}
 	})
 	return r
 }
 
-// outgoing is the header that is sent: that of r, without what net/http decides.
+// outgoing returns the headers to send: those of r, except the ones that net/http controls.
 func (r *Request) outgoing() http.Header {
 	h := r.header.Clone()
 	for _, name := range hopByHop {
@@ -80,7 +79,7 @@ func (r *Request) outgoing() http.Header {
 	delete(h, "Host")
 	delete(h, "Content-Length")
 	if h.Get("Accept-Encoding") != "identity" {
-		delete(h, "Accept-Encoding") // so that gzip is asked for, and decoded
+		delete(h, "Accept-Encoding") // so that net/http requests and decodes gzip
 	}
 	if _, set := h["User-Agent"]; !set {
 		h["User-Agent"] = []string{userAgent}

@@ -10,20 +10,20 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Globals are the global classes Request and Response, and navigator, which says what fetch calls itself.
+// Globals returns the classes Request and Response, and navigator, which holds the User-Agent of fetch.
 func Globals() []js.Global {
 	return []js.Global{
 		{Name: "Request", New: func(vm *js.VM) goja.Value { return classesOf(vm).requests().Constructor }},
 		{Name: "Response", New: func(vm *js.VM) goja.Value { return classesOf(vm).responses().Constructor }},
 		{Name: "navigator", New: func(vm *js.VM) goja.Value {
 			navigator := vm.Runtime().NewObject()
-			_ = navigator.Set("userAgent", userAgent) // a new plain object takes everything
+			_ = navigator.Set("userAgent", userAgent) // cannot fail on a new plain object
 			return navigator
 		}},
 	}
 }
 
-// classes are the two classes on one VM, nil until they are needed.
+// classes holds the Request and Response classes of one VM. Each is nil until first used.
 type classes struct {
 	vm                *js.VM
 	request, response *native.Made
@@ -68,7 +68,7 @@ func (c *classes) responses() *native.Made {
 	return c.response
 }
 
-// message is what a Request and a Response have in common.
+// message is the state common to Request and Response.
 type message struct {
 	c      *classes
 	header http.Header
@@ -76,7 +76,7 @@ type message struct {
 	body   *body // nil if there is none
 }
 
-// get returns a property that both have.
+// get returns a property common to Request and Response.
 func (m *message) get(key string) goja.Value {
 	switch key {
 	case "headers":
@@ -100,7 +100,7 @@ func (m *message) set(kind string, has bool, key string) bool {
 	return false
 }
 
-// messageOf finds the message that a method was called on.
+// messageOf returns the message of a method's receiver.
 func (c *classes) messageOf(this goja.Value) *message {
 	if r, ok := native.Data[*Response](this); ok {
 		return &r.message
@@ -112,7 +112,7 @@ func (c *classes) messageOf(this goja.Value) *message {
 	return nil
 }
 
-// clone is request.clone() and response.clone(): the content goes to both.
+// clone implements Request.prototype.clone and Response.prototype.clone. Both objects get the full content.
 func clone(c *classes, call goja.FunctionCall) goja.Value {
 	m := c.messageOf(call.This)
 	b, err := m.body.clone(c.vm)

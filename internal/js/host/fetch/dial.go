@@ -13,9 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// rules are where scripts may connect to, with the connections that were made under
-// them: addresses are checked when they are dialled, so what one set of rules has
-// connected to must not serve requests under another.
+// rules pairs the connection rules with the transport that enforces them. Addresses are checked at dial time, so a
+// connection opened under one set of rules must not be reused under another.
 type rules struct {
 	Options
 	transport *http.Transport
@@ -39,22 +38,22 @@ func (c *Client) newRules(opts Options) *rules {
 	return r
 }
 
-// Connect has a transport connect to a network, and to nothing else.
+// Connect makes t dial only through n.
 func Connect(t *http.Transport, n Network) {
 	t.Proxy = nil
 	t.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address, false) }
 	t.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address, true) }
 }
 
-// Network is what requests are sent to instead of the network, or nil.
+// Network returns the replacement for the real network, or nil.
 func (c *Client) Network() Network { return c.rules.Load().Network }
 
-// same tells whether opts are the rules that there are.
+// same reports whether opts equal the rules in r.
 func (r *rules) same(opts Options) bool {
 	return r.Policy == opts.Policy && r.Network == opts.Network && slices.Equal(r.Forbidden, opts.Forbidden)
 }
 
-// current makes every request, and every redirect, under the rules of that moment.
+// current is a transport that applies the latest rules to each request and redirect.
 type current struct{ c *Client }
 
 // RoundTrip implements [http.RoundTripper].
@@ -68,8 +67,8 @@ func (t current) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.c.rules.Load().transport.RoundTrip(r)
 }
 
-// dialer returns the dialer of a client. Its control function sees the address that
-// a name has resolved to, so neither names nor redirects lead around the rules.
+// dialer returns the client's dialer. Its control function sees the resolved address, so neither DNS names nor
+// redirects can bypass the rules.
 func (c *Client) dialer() *net.Dialer {
 	return &net.Dialer{
 		Timeout:   30 * time.Second,
@@ -84,16 +83,15 @@ func (c *Client) dialer() *net.Dialer {
 	}
 }
 
-// errOff is why nothing can be fetched under the policy Off.
+// errOff is the error for every request under the policy Off.
 var errOff = refused("fetch: connections are disabled on this server")
 
-// refused is the error for a connection that the policy does not allow.
+// refused returns the error for a connection that the policy forbids.
 func refused(format string, args ...any) error {
 	return &js.LimitError{Kind: js.Refused, Message: fmt.Sprintf(format, args...)}
 }
 
-// Allowed tells why scripts may not connect to target by the rules of now. It is nil
-// if they may.
+// Allowed returns an error if the current rules forbid scripts to connect to target.
 func (c *Client) Allowed(target netip.AddrPort) error {
 	r := c.rules.Load()
 	if err := r.forbidden(target); err != nil {
@@ -110,12 +108,11 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 	return nil
 }
 
-// Forbidden tells why scripts may never connect to target, whatever the policy is.
-// It is nil if that is no address that Options.Forbidden lists.
+// Forbidden returns an error if Options.Forbidden covers target, regardless of the policy.
 func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().forbidden(target) }
 
-// Minds tells whether Forbidden, or Allowed for what a script has chosen, can refuse one address with
-// this port and not another.
+// Minds reports whether the address matters for connections to port: whether Forbidden, or Allowed if a script chose
+// the target, may reject some addresses but not others.
 func (c *Client) Minds(port uint16, scripted bool) bool {
 	r := c.rules.Load()
 	return scripted && r.Policy != Any || slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
@@ -131,7 +128,7 @@ func (r *rules) forbidden(target netip.AddrPort) error {
 	return nil
 }
 
-// covers tells whether a listener on addr is reached by connecting to ip.
+// covers reports whether connecting to ip reaches a listener on addr.
 func covers(addr, ip netip.Addr) bool {
 	switch {
 	case !addr.IsValid():
@@ -141,7 +138,7 @@ func covers(addr, ip netip.Addr) bool {
 	case ip.IsUnspecified(): // connects to this machine's loopback
 		return addr.IsLoopback() || addr.IsUnspecified()
 	case addr.IsLoopback() && ip.IsLoopback():
-		return true // which of them a listener on "localhost" got is not told by its name
+		return true // "localhost" may have bound to any loopback address
 	case !addr.IsUnspecified():
 		return false
 	case ip.IsLoopback():
@@ -149,7 +146,7 @@ func covers(addr, ip netip.Addr) bool {
 	}
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
-		return true // cannot tell: rather refuse than reach it
+		return true // unknown, so fail closed
 	}
 	for _, a := range addrs {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Unmap() == ip {
@@ -159,8 +156,7 @@ func covers(addr, ip netip.Addr) bool {
 	return false
 }
 
-// reserved are the ranges that are not of the public internet, beside those that
-// netip.Addr knows itself.
+// reserved lists the non-public ranges that the methods of netip.Addr do not cover.
 var reserved = func() []netip.Prefix {
 	var list []netip.Prefix
 	for _, s := range []string{
@@ -173,7 +169,7 @@ var reserved = func() []netip.Prefix {
 	return list
 }()
 
-// public tells whether ip is an address of the public internet.
+// public reports whether ip is a public internet address.
 func public(ip netip.Addr) bool {
 	return ip.IsGlobalUnicast() && !ip.IsPrivate() &&
 		!slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })

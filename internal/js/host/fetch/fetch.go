@@ -1,9 +1,7 @@
-// Package fetch is the global fetch, which the module "dgate/http" exports as well,
-// with the classes Request and Response: HTTP requests that scripts make. For hooks
-// it shows the request that has come in as a Request, and reads the Response that
-// is to be the answer. It decides where scripts may connect to, when a
-// connection is dialled. It has no cookies and no cache, uses no proxy from the
-// environment, and knows no FormData.
+// Package fetch implements the global fetch, also exported by the module "dgate/http", and the classes Request and
+// Response. For hooks, it presents the incoming request as a Request and converts the returned Response. It enforces
+// the rules for outgoing connections at dial time. It has no cookie jar or cache, and ignores proxy environment
+// variables.
 package fetch
 
 import (
@@ -24,16 +22,16 @@ import (
 // userAgent is sent when a script sets no other.
 const userAgent = "DGate-Client/1.0"
 
-// maxHeader is how large the header of an answer may be, in bytes.
+// maxHeader is the maximum size of a response header, in bytes.
 const maxHeader = 1 << 20
 
-// maxRedirects is how many redirects are followed.
+// maxRedirects is the most redirects that a request follows.
 const maxRedirects = 20
 
-// Policy says where scripts may connect to.
+// Policy restricts the addresses that scripts may connect to.
 type Policy uint8
 
-// The policies. Addresses that Options.Forbidden lists are refused by all of them.
+// The policies. All of them block the addresses in Options.Forbidden.
 const (
 	Any    Policy = iota // everywhere
 	Public               // addresses of the public internet only
@@ -53,30 +51,29 @@ func ParsePolicy(name string) (Policy, error) {
 	return Any, errors.New("unknown policy " + name + ", expected any, public or off")
 }
 
-// Options say where scripts may connect to.
+// Options restrict the connections of scripts.
 type Options struct {
-	// Policy is which addresses they may connect to. Default: Any.
+	// Policy selects the allowed addresses. Default: Any.
 	Policy Policy
 	// Forbidden lists addresses that scripts must never reach, such as Caddy's admin
 	// endpoint. An unspecified address (0.0.0.0, ::) stands for all of this machine's.
 	Forbidden []netip.AddrPort
-	// Network is what they are connected to instead of the network, for tests of modules. The other options do
-	// not apply to it. Default: the network.
+	// Network, if not nil, replaces the real network, for module tests. The other options do not apply to it.
 	Network Network
 }
 
 // Network connects to hosts by their names.
 type Network interface {
-	// Dial connects to host:port. What is sent over the connection is never encrypted, also if secure tells that
-	// it was to be.
+	// Dial connects to host:port. The connection is never encrypted, even if secure reports that the caller wanted TLS.
 	Dial(ctx context.Context, address string, secure bool) (net.Conn, error)
 }
 
 // Client makes the requests of all scripts of a process. Connections are shared.
 type Client struct {
-	// Services are those that scripts can call by their names. It must not be changed when scripts run. Default: none.
+	// Services resolves the services that scripts can call by name. It may be nil, and must not change while scripts
+	// run.
 	Services Services
-	// Instead answers all requests, if it is not nil. It must not be changed when scripts run.
+	// Instead handles all requests if it is not nil. It must not change while scripts run.
 	Instead http.RoundTripper
 
 	rules  atomic.Pointer[rules]
@@ -99,8 +96,8 @@ func New(opts Options) *Client {
 	return c
 }
 
-// Configure has all requests and redirects from now on obey opts. Answers that are
-// being read are read to their end. The caller must not change opts afterwards.
+// Configure applies opts to all later requests and redirects. Responses in progress are not affected. The caller must
+// not modify opts afterwards.
 func (c *Client) Configure(opts Options) {
 	if c.rules.Load().same(opts) {
 		return
@@ -108,38 +105,39 @@ func (c *Client) Configure(opts Options) {
 	c.rules.Swap(c.newRules(opts)).transport.CloseIdleConnections()
 }
 
-// Transport sends requests of Go code for scripts: they may connect to nothing that fetch may not.
+// Transport returns a transport for requests that Go code sends on behalf of scripts. It enforces the same rules as
+// fetch.
 func (c *Client) Transport() http.RoundTripper { return current{c} }
 
-// Close closes the connections that are not in use.
+// Close closes idle connections.
 func (c *Client) Close() { c.rules.Load().transport.CloseIdleConnections() }
 
-// Global is the global function fetch.
+// Global returns the global fetch.
 func (c *Client) Global() js.Global { return js.Global{Name: "fetch", New: c.function} }
 
-// Module is the module "dgate/http".
+// Module returns the module "dgate/http".
 func (c *Client) Module() js.Module {
 	return js.Module{Name: "dgate/http", Exports: []js.Export{{Name: "fetch", New: c.function}}}
 }
 
 type functionKey struct{ c *Client }
 
-// function is fetch on vm: one function, however many names it has.
+// function returns the VM's fetch function. All exports share the same object.
 func (c *Client) function(vm *js.VM) goja.Value {
 	return vm.Value(functionKey{c}, func(vm *js.VM) any {
 		return vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value { return c.fetch(vm, call) })
 	}).(*goja.Object)
 }
 
-// fetch is fetch(url, options).
+// fetch implements fetch(url, options).
 func (c *Client) fetch(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return c.send(vm, func() (*Request, *service) {
 		return classesOf(vm).readRequest("fetch", call.Argument(0), call.Argument(1)), nil
 	})
 }
 
-// send sends the request that read makes of the arguments, to a service if there is one. What is wrong with
-// them rejects the promise, too.
+// send sends the request that read builds from the arguments, to its service if it has one. Invalid arguments reject
+// the promise instead of throwing.
 func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	var req *Request
 	var to *service
@@ -151,7 +149,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	case vm.Scope() != nil:
 	case vm.Call() != 0:
 		vm.ThrowType("fetch is not available while a module is being loaded: call it in a hook")
-	default: // code of a request that is over
+	default: // a continuation of a call that has ended
 		return rejected(vm, vm.Error(typeError("request is finished")))
 	}
 	if req.signal != nil {
@@ -161,7 +159,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	}
 	content, err := req.body.take(vm)
 	if err == nil && to == nil && c.rules.Load().Policy == Off {
-		err = errOff // without asking for the address of a name
+		err = errOff // before any DNS lookup
 	}
 	if err != nil {
 		return rejected(vm, vm.Error(err))
@@ -190,7 +188,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 		})
 }
 
-// clientFor returns the client that treats redirects in that way.
+// clientFor returns the client for a redirect mode.
 func (c *Client) clientFor(redirect string) *http.Client {
 	switch redirect {
 	case "manual":
@@ -201,14 +199,14 @@ func (c *Client) clientFor(redirect string) *http.Client {
 	return &c.follow
 }
 
-// do sends the request and waits for the head of the answer.
+// do sends the request and waits for the response headers.
 func (x *exchange) do(client *http.Client, r *http.Request) error {
 	begin := time.Now()
 	resp, err := client.Do(r) //nolint:bodyclose // the end of the exchange closes it
 	if err != nil {
 		err = x.failed(unplaced(r, err))
 		x.end()
-		if errors.Is(err, errAborted) { // the reason is the script's
+		if errors.Is(err, errAborted) { // use the script's abort reason
 			return nil
 		}
 		return err
@@ -218,7 +216,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 	return nil
 }
 
-// typeError is a TypeError for Go code that must not throw.
+// typeError returns a TypeError, for Go code that must not throw.
 func typeError(text string) error { return &js.TypeError{Message: text} }
 
 // Upgrade sends the opening handshake of a WebSocket under the same rules as fetch. It follows no redirect. The body
@@ -234,7 +232,7 @@ func (c *Client) Upgrade(r *http.Request) (*http.Response, error) {
 	return current{c}.RoundTrip(r)
 }
 
-// Waiting counts what the calls on a VM wait for of their requests: an answer, or the whole of its body.
+// Waiting counts the pending fetch operations of a VM's call: responses and whole-body reads.
 type Waiting struct {
 	call uint64
 	n    *atomic.Int32 // of that call
@@ -242,15 +240,15 @@ type Waiting struct {
 
 type waitingKey struct{}
 
-// WaitingOf returns the counter of a VM, always the same.
+// WaitingOf returns the VM's counter, which is the same on every call.
 func WaitingOf(vm *js.VM) *Waiting {
 	return vm.Value(waitingKey{}, func(*js.VM) any { return new(Waiting) }).(*Waiting)
 }
 
-// For tells whether a call waits for something. If it ends now, that is cut off.
+// For reports whether call has pending operations, which ending it would cancel.
 func (w *Waiting) For(call uint64) bool { return w.n != nil && w.call == call && w.n.Load() > 0 }
 
-// counted makes work for js.Async that counts.
+// counted adapts work for js.Async, and counts it in the VM's Waiting.
 func counted[T any](vm *js.VM, work func() (T, error)) func(context.Context) (T, error) {
 	w := WaitingOf(vm)
 	if w.call != vm.Call() || w.n == nil {

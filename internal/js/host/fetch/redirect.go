@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// redirected readies the next request of a redirect as https://fetch.spec.whatwg.org/#http-redirect-fetch
-// has it: what net/http would send changes more methods, and sends credentials to other ports and the
-// whole URL in Referer.
+// redirected prepares the next request of a redirect according to https://fetch.spec.whatwg.org/#http-redirect-fetch.
+// By default, net/http changes the method in more cases, sends credentials to other ports, and puts the whole URL in
+// Referer.
 func redirected(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return errors.New("stopped after 20 redirects")
 	}
 	last := via[len(via)-1]
-	req.Header = last.Header.Clone() //nolint:gosec // those of other origins lose them below
+	req.Header = last.Header.Clone() //nolint:gosec // cross-origin credentials are removed below
 	if !sameOrigin(last.URL, req.URL) {
 		for _, name := range [...]string{"Authorization", "Proxy-Authorization", "Cookie"} {
 			delete(req.Header, name)

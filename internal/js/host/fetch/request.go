@@ -19,21 +19,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Request is an object of the class Request.
+// Request is the Go state of a JavaScript Request.
 type Request struct {
 	message
 	method   string
 	url      *url.URL
 	redirect string        // follow, manual or error
 	timeout  time.Duration // of fetch; 0: none
-	signal   *goja.Object  // an AbortSignal, nil as long as there is none
+	signal   *goja.Object  // an AbortSignal, or nil until there is one
 	leaves   func(func())  // RequestInit.Leaves
-	host     string        // that it has come in with; empty for what a script has made
+	host     string        // Host of an incoming request; empty if a script created it
 }
 
 var _ goja.DynamicObject = (*Request)(nil)
 
-var requestKeys = []string{"method", "url", "headers", "bodyUsed", "redirect"} // signal is not listed, so that it is made only when asked for
+var requestKeys = []string{"method", "url", "headers", "bodyUsed", "redirect"} // signal is lazy, so it is omitted
 
 // Get implements goja.DynamicObject.
 func (r *Request) Get(key string) goja.Value {
@@ -55,7 +55,7 @@ func (r *Request) Get(key string) goja.Value {
 	return r.get(key)
 }
 
-// newSignal makes a signal that is aborted when the client leaves.
+// newSignal creates a signal that is aborted when the client disconnects.
 func (r *Request) newSignal() *goja.Object {
 	vm := r.c.vm
 	signal := abort.New(vm)
@@ -80,8 +80,8 @@ func (r *Request) Delete(key string) bool { return !r.Has(key) }
 // Keys implements goja.DynamicObject.
 func (r *Request) Keys() []string { return requestKeys }
 
-// readRequest reads the arguments of fetch and of the class Request. It throws for
-// what cannot be sent. The body of a Request among them is used from then on.
+// readRequest parses the arguments of fetch and of the Request constructor, and throws if they are invalid. It consumes
+// the body of a Request argument.
 func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 	r := &Request{message: message{c: c}, method: http.MethodGet, redirect: "follow"}
 	if from, ok := native.Data[*Request](input); ok {
@@ -96,7 +96,7 @@ func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 		return r
 	}
 	if obj, ok := input.(*goja.Object); ok && native.Missing(obj.Get("href")) && !native.Missing(obj.Get("url")) {
-		r.options(what, obj) // something like a Request
+		r.options(what, obj) // a Request-like object
 		input = obj.Get("url")
 	}
 	r.url = c.urlArg(what, input)
@@ -104,7 +104,7 @@ func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 	return r
 }
 
-// given tells whether options have a property, be it null.
+// given reports whether options has a property other than undefined. null counts as present.
 func given(options goja.Value, key string) bool {
 	obj, ok := options.(*goja.Object)
 	if !ok {
@@ -114,10 +114,10 @@ func given(options goja.Value, key string) bool {
 	return v != nil && !goja.IsUndefined(v)
 }
 
-// hasBody tells whether requests of a method usually have a body.
+// hasBody reports whether requests with this method usually have a body.
 func hasBody(method string) bool { return method != http.MethodGet && method != http.MethodHead }
 
-// urlArg reads a URL: text, or an object with an href.
+// urlArg parses a URL argument: a string, or an object with an href.
 func (c *classes) urlArg(what string, v goja.Value) *url.URL {
 	if obj, ok := v.(*goja.Object); ok && !native.Missing(obj.Get("href")) {
 		v = obj.Get("href")
@@ -132,7 +132,7 @@ func (c *classes) urlArg(what string, v goja.Value) *url.URL {
 	return u
 }
 
-// options reads the second argument of fetch and of the class Request.
+// options parses the second argument of fetch and of the Request constructor.
 func (r *Request) options(what string, v goja.Value) {
 	vm := r.c.vm
 	if native.Missing(v) {
@@ -167,8 +167,8 @@ func (r *Request) options(what string, v goja.Value) {
 	}
 }
 
-// methodArg reads a method. As on the web, only the best known ones may be written
-// in any case; a patch is not a PATCH.
+// methodArg normalizes a method. As in the Fetch standard, only the common methods are case-insensitive: "patch" is not
+// PATCH.
 func methodArg(vm *js.VM, what, method string) string {
 	switch upper := strings.ToUpper(method); upper {
 	case http.MethodDelete, http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodPost, http.MethodPut:
@@ -182,14 +182,14 @@ func methodArg(vm *js.VM, what, method string) string {
 	return method
 }
 
-// takeBody gives r the content of another request, which is used from then on.
+// takeBody moves the body of another request to r, and marks the original as used.
 func (r *Request) takeBody(from *Request) {
 	var err error
 	r.body, err = from.body.take(r.c.vm)
 	r.c.vm.Must(err)
 }
 
-// setBody reads a body, and the type that comes with it.
+// setBody sets the body, and its default Content-Type unless one is set.
 func (m *message) setBody(what string, v goja.Value) {
 	b, kind := m.c.bodyOf(what, v)
 	m.body = b
@@ -199,7 +199,7 @@ func (m *message) setBody(what string, v goja.Value) {
 }
 
 func (r *Request) redirectOption(what string, obj *goja.Object) {
-	for _, name := range []string{"redirects", "redirect"} { // the gateway's own spelling, then the web's
+	for _, name := range []string{"redirects", "redirect"} { // the gateway's name, then the standard's
 		v := obj.Get(name)
 		if native.Missing(v) {
 			continue
@@ -213,7 +213,7 @@ func (r *Request) redirectOption(what string, obj *goja.Object) {
 	}
 }
 
-// timeoutArg reads a timeout: milliseconds, or the text of a duration.
+// timeoutArg parses a timeout: a number of milliseconds or a duration string.
 func timeoutArg(vm *js.VM, what string, v goja.Value) time.Duration {
 	if goja.IsString(v) {
 		if d, err := duration.Parse(v.String()); err == nil && d > 0 {
@@ -228,29 +228,27 @@ func timeoutArg(vm *js.VM, what string, v goja.Value) time.Duration {
 
 // RequestInit describes the request that a hook is called for.
 type RequestInit struct {
-	// Method is the method.
+	// Method is the HTTP method.
 	Method string
-	// URL is the absolute URL that the client has asked for.
+	// URL is the absolute URL that the client requested.
 	URL *url.URL
-	// Header is what came with it; it is copied.
+	// Header holds the request headers. It is copied.
 	Header http.Header
-	// Host is shown as the header of that name, but not sent on by fetch.
+	// Host appears as the Host header, but fetch does not forward it.
 	Host string
-	// Body is read when the script asks for the content, on other goroutines, and
-	// never closed. nil if there is none.
+	// Body is read on demand, on other goroutines, and is never closed. It is nil if there is no body.
 	Body io.Reader
-	// Size is the length of the content, -1 if it is not known.
+	// Size is the length of the body, or -1 if unknown.
 	Size int64
-	// TooLarge is what reading the whole content rejects with if that is larger than
-	// what scripts may buffer. Default: an error that says so.
+	// TooLarge is the rejection reason for buffering a body that exceeds the limit. Default: a generic error.
 	TooLarge error
-	// Leaves is called when the script first asks for the signal of the request, and then
-	// has to call gone, from any goroutine and at most once, when the client leaves: that
-	// aborts the signal. nil if nobody can tell.
+	// Leaves is called when the script first accesses the request's signal. It must arrange to call gone, at most once
+	// and from any goroutine, when the client disconnects; that aborts the signal. It is nil if disconnects cannot be
+	// detected.
 	Leaves func(gone func())
 }
 
-// NewRequest returns an object of the class Request for a request that has come in.
+// NewRequest returns a Request object for an incoming request.
 func NewRequest(vm *js.VM, init RequestInit) *goja.Object {
 	c := classesOf(vm)
 	r := &Request{message: message{c: c, header: init.Header.Clone()}, method: init.Method, url: init.URL, redirect: "manual", leaves: init.Leaves}
@@ -267,21 +265,21 @@ func NewRequest(vm *js.VM, init RequestInit) *goja.Object {
 	return c.requests().Object(r)
 }
 
-// incoming says which Host the request came with that a call has looked at. A Host
-// that is copied from there with the other headers would be wrong elsewhere.
+// incoming records the Host of the incoming request that a call has accessed. If a script copies it along with the
+// other headers, it would be wrong for another destination.
 type incoming struct {
 	call uint64
 	host string
 }
 
-// saw remembers with which Host a request has come in.
+// saw records the Host of an incoming request.
 func (c *classes) saw(r *Request) {
 	if r.host != "" {
 		c.incoming = incoming{c.vm.Call(), r.host}
 	}
 }
 
-// came tells whether the request of the running call came with that Host.
+// came reports whether host is the Host of the running call's incoming request.
 func (c *classes) came(host string) bool {
 	return c.incoming.call == c.vm.Call() && c.incoming.host == host
 }

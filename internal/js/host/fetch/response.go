@@ -12,15 +12,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Response is an object of the class Response: what fetch resolves with, or what a
-// script has made. A hook may return it to answer with it.
+// Response is the Go state of a JavaScript Response, from fetch or from the constructor. A hook may return one to send
+// it to the client.
 type Response struct {
 	message
 	status     int
 	statusText string
-	kind       string    // basic for those of fetch, error for those of Response.error, else default
-	url        string    // empty for what a script has made
-	x          *exchange // that it is the answer of, nil for what a script has made
+	kind       string    // "basic" from fetch, "error" from Response.error, else "default"
+	url        string    // empty if a script created it
+	x          *exchange // nil if a script created it
 }
 
 var _ goja.DynamicObject = (*Response)(nil)
@@ -71,7 +71,7 @@ func (r *Response) Has(key string) bool { return key == "body" || slices.Contain
 // Delete implements goja.DynamicObject.
 func (r *Response) Delete(key string) bool { return !r.Has(key) }
 
-// newResponse is the answer of an exchange as an object.
+// newResponse returns the response of an exchange as a Response object.
 func (c *classes) newResponse(x *exchange) goja.Value {
 	resp := x.resp
 	r := &Response{
@@ -86,13 +86,13 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 	return c.responses().Object(r)
 }
 
-// reason is what the status line says behind the status.
+// reason returns the reason phrase of the status line.
 func reason(resp *http.Response) string {
 	_, text, _ := strings.Cut(resp.Status, " ")
 	return text
 }
 
-// responseStatic are the methods of the class itself.
+// responseStatic holds the static methods of Response.
 var responseStatic = map[string]native.Method[*classes]{
 	"json":     {Arity: 1, Call: responseJSON},
 	"redirect": {Arity: 1, Call: responseRedirect},
@@ -101,7 +101,7 @@ var responseStatic = map[string]native.Method[*classes]{
 	}},
 }
 
-// readResponse reads the options of a response that a script makes.
+// readResponse creates a response from the options of the Response constructor.
 func (c *classes) readResponse(what string, options goja.Value) *Response {
 	r := &Response{message: message{c: c, header: make(http.Header)}, status: http.StatusOK, kind: "default"}
 	if native.Missing(options) {
@@ -123,7 +123,7 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 	return r
 }
 
-// statusArg reads the status of an answer.
+// statusArg validates a response status.
 func (c *classes) statusArg(what string, v goja.Value) int {
 	n := v.ToFloat()
 	if n != float64(int(n)) || n < 200 || n > 599 {
@@ -136,7 +136,7 @@ func (c *classes) rangeError(text string) {
 	panic(native.Construct(c.vm, "RangeError", c.vm.Runtime().ToValue(text)))
 }
 
-// content gives the response a body.
+// content sets the response body.
 func (r *Response) content(what string, v goja.Value) {
 	if native.Missing(v) {
 		return
@@ -151,7 +151,7 @@ func (r *Response) content(what string, v goja.Value) {
 	}
 }
 
-// responseJSON is Response.json(data, options).
+// responseJSON implements Response.json(data, options).
 func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 	data, err := c.vm.WriteJSON(call.Argument(0))
 	c.vm.Must(err)
@@ -166,10 +166,10 @@ func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 	return c.response.Object(r)
 }
 
-// redirects are the statuses that say where to go on.
+// redirects lists the redirect status codes.
 var redirects = []float64{301, 302, 303, 307, 308}
 
-// responseRedirect is Response.redirect(url, status). The URL may be relative.
+// responseRedirect implements Response.redirect(url, status). The URL may be relative.
 func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 	r := &Response{message: message{c: c}, status: http.StatusFound, kind: "default"}
 	if v := call.Argument(1); !goja.IsUndefined(v) {

@@ -16,11 +16,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// Services finds a service of a namespace: what its URLs begin with, and what sends requests to it. The error
-// is for whoever has written the script. It may wait for what has the services.
+// Services resolves a service in a namespace to its base URL and its transport. The error is shown to the script's
+// author. It may block until the services are available.
 type Services func(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, _ error)
 
-// service is where a request goes that is sent to a service.
+// service is the destination of a request to a named service.
 type service struct {
 	base *url.URL
 	to   http.RoundTripper
@@ -28,21 +28,21 @@ type service struct {
 
 type serviceKey struct{}
 
-// Service is the function service(name) of "dgate", which returns an object with fetch(path, options).
+// Service returns the export service(name) of "dgate", which returns an object with fetch(path, options).
 func (c *Client) Service() js.Export {
 	return native.Function("service", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		if !goja.IsString(call.Argument(0)) {
 			vm.ThrowType("service: expected the name of a service, a string, got %s", native.TypeName(call.Argument(0)))
 		}
 		name, obj := call.Argument(0).String(), vm.Runtime().NewObject()
-		_ = obj.Set("fetch", vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value { // a new plain object takes everything
+		_ = obj.Set("fetch", vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value { // cannot fail on a new plain object
 			return c.send(vm, func() (*Request, *service) { return c.toService(vm, name, call) })
 		}))
 		return obj
 	})
 }
 
-// toService reads the arguments of service(name).fetch. It throws.
+// toService parses the arguments of service(name).fetch, and throws if they are invalid.
 func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Request, *service) {
 	what, input := fmt.Sprintf("service(%q).fetch", name), call.Argument(0)
 	namespace := native.Namespace(vm, what)
@@ -69,14 +69,14 @@ func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Req
 	return req, &service{base, to}
 }
 
-// maxLoops is how often a request may come through a gateway and cause another one there.
+// maxLoops is the most times that a chain of requests may pass through a gateway.
 const maxLoops = 10
 
-// loopHeader is that of RFC 8586.
+// loopHeader is the loop detection header of RFC 8586.
 const loopHeader = "Cdn-Loop"
 
-// countLoop has the request tell how often the one that is served has been here: a service may lead back to the
-// route whose script calls it.
+// countLoop extends the incoming request's CDN-Loop header for r, and throws at maxLoops: a service may lead back to
+// the route whose script calls it.
 func (r *Request) countLoop(vm *js.VM, what string) {
 	var before []string
 	if of, ok := vm.Scope().(interface{ Loops() []string }); ok {
@@ -88,13 +88,13 @@ func (r *Request) countLoop(vm *js.VM, what string) {
 	r.header[loopHeader] = append(slices.Clone(before), "dgate")
 }
 
-// has tells whether a URL is one of the service: redirects may lead elsewhere.
+// has reports whether u belongs to the service. A redirect may lead elsewhere.
 func (s *service) has(u *url.URL) bool {
 	return sameOrigin(s.base, u) && (u.EscapedPath() == s.base.EscapedPath() || strings.HasPrefix(u.EscapedPath(), s.base.EscapedPath()+"/"))
 }
 
-// unplaced is an error of a request, without the URL if that is one of a service: it names the first upstream,
-// and perhaps another one has failed. Other URLs lose their query, which often holds a secret.
+// unplaced removes the URL from the error of a service request, because it names the first upstream and another one may
+// have failed. From other URLs it removes the query, which often holds a secret.
 func unplaced(r *http.Request, err error) error {
 	at, ok := errors.AsType[*url.Error](err)
 	switch {
@@ -103,6 +103,6 @@ func unplaced(r *http.Request, err error) error {
 	case r.Context().Value(serviceKey{}) != nil:
 		return at.Err
 	}
-	shown, _, _ := strings.Cut(at.URL, "?") // package http has hidden the password
+	shown, _, _ := strings.Cut(at.URL, "?") // net/http has already redacted the password
 	return &url.Error{Op: at.Op, URL: shown, Err: at.Err}
 }

@@ -15,22 +15,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// exchange is a request that is being made, and then the answer to it. It ends with
-// the call that has made it, unless it is kept, and with its time.
+// exchange is an outgoing request and its response. It is canceled at its timeout, or when its call ends unless keep
+// was called.
 type exchange struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	release func() bool // from the call
+	release func() bool // detaches it from the call's context
 	timer   *time.Timer // nil if there is no limit
-	reason  goja.Value  // why a script has aborted it; nil if none has
+	reason  goja.Value  // the script's abort reason, or nil
 
 	resp       *http.Response
 	redirected bool
 	took       time.Duration
 }
 
-// newExchange returns an exchange of a call. timeout is that of the whole, the body
-// included; 0 means none.
+// newExchange returns an exchange that is bound to a call's context. timeout includes reading the body; 0 means none.
 func newExchange(call context.Context, timeout time.Duration) *exchange {
 	x := new(exchange)
 	x.ctx, x.cancel = context.WithCancelCause(context.WithoutCancel(call))
@@ -43,7 +42,7 @@ func newExchange(call context.Context, timeout time.Duration) *exchange {
 	return x
 }
 
-// keep has the exchange go on after its call, until ctx ends.
+// keep lets the exchange outlive its call, until ctx is done.
 func (x *exchange) keep(ctx context.Context) {
 	if x.release() {
 		x.release = context.AfterFunc(ctx, func() { x.cancel(context.Cause(ctx)) })
@@ -58,14 +57,14 @@ func (x *exchange) end() {
 	x.release()
 	x.cancel(nil)
 	if x.resp != nil {
-		_ = x.resp.Body.Close() // all that matters is told by reading
+		_ = x.resp.Body.Close() // Read has reported any relevant error
 	}
 }
 
-// errAborted is why an exchange was ended that a script has aborted.
+// errAborted is the cancellation cause of an exchange that a script has aborted.
 var errAborted = errors.New("aborted")
 
-// abort ends the exchange for a reason that the script gets to see.
+// abort cancels the exchange with a reason that the script will see.
 func (x *exchange) abort(reason goja.Value) {
 	if x.reason == nil {
 		x.reason = reason
@@ -73,7 +72,7 @@ func (x *exchange) abort(reason goja.Value) {
 	}
 }
 
-// failed is err, or why the exchange was ended.
+// failed returns the cancellation cause if the exchange was canceled, or else err as a network error.
 func (x *exchange) failed(err error) error {
 	if cause := context.Cause(x.ctx); cause != nil {
 		return cause
@@ -81,26 +80,25 @@ func (x *exchange) failed(err error) error {
 	return &networkError{err}
 }
 
-// networkError is what went wrong on the way. Scripts see a TypeError, as the standard has it.
+// networkError is a transport failure. Scripts see a TypeError, as the Fetch standard specifies.
 type networkError struct{ err error }
 
 func (e *networkError) Error() string   { return e.err.Error() }
 func (e *networkError) Unwrap() []error { return []error{&js.TypeError{Message: e.err.Error()}, e.err} }
 
-// source is a body that Go reads from elsewhere: that of an answer, or that of the
-// request that a hook is called for.
+// source is a body that is backed by a Go reader: that of a fetched response or of a hook's incoming request.
 type source struct {
 	r    io.Reader
-	size int64     // -1 if it is not known
-	x    *exchange // that it belongs to; nil for a request's
-	over error     // what reading the whole fails with if it is too large; may be nil
-	err  error     // that it has ended with
+	size int64     // -1 if unknown
+	x    *exchange // nil for an incoming request
+	over error     // the error for buffering a body that is too large; may be nil
+	err  error     // the error that ended reading
 }
 
 // Read implements io.Reader.
 func (s *source) Read(p []byte) (int, error) {
 	if s.err != nil {
-		return 0, s.err // what is below may have been closed since
+		return 0, s.err // the underlying reader may be closed by now
 	}
 	n, err := s.r.Read(p)
 	if s.err = err; err != nil && s.x != nil {
@@ -112,7 +110,7 @@ func (s *source) Read(p []byte) (int, error) {
 	return n, s.err
 }
 
-// Close implements io.Closer. It ends the request behind an answer.
+// Close implements io.Closer. For a response body, it ends the exchange.
 func (s *source) Close() error {
 	if s.x != nil {
 		s.x.end()
@@ -126,14 +124,14 @@ func (s *source) all(limit int64, bodies *js.Bodies) ([]byte, error) {
 	if s.size > limit {
 		return nil, s.tooLarge(limit)
 	}
-	data, err := native.ReadAll(io.LimitReader(bodies.Reader(s), max(limit, limit+1)), s.size) // the one more overflows where there is no limit
+	data, err := native.ReadAll(io.LimitReader(bodies.Reader(s), max(limit, limit+1)), s.size) // limit+1 may overflow
 	if err == nil && int64(len(data)) > limit {
 		err = s.tooLarge(limit)
 	}
 	return data, err
 }
 
-// async is all off the loop: a promise of what the data is converted to.
+// async runs all off the event loop, and returns a promise of the converted data.
 func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	type result struct {
 		data []byte
@@ -151,7 +149,7 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 	}
 	return js.Async(vm, counted(vm, func() (result, error) {
 		data, err := s.all(limit, bodies)
-		if errors.Is(err, errAborted) { // the reason is the script's
+		if errors.Is(err, errAborted) { // use the script's abort reason
 			return result{err: err}, nil
 		}
 		return result{data: data}, err
@@ -163,7 +161,7 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 	})
 }
 
-// fail throws an error of reading.
+// fail throws a read error.
 func (s *source) fail(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
 		panic(s.x.reason)

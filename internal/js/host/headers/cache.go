@@ -12,18 +12,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
-// maxNames bounds how many spellings of names one VM remembers.
+// maxNames bounds the VM's cache of canonical header names.
 const maxNames = 512
 
-// cache is what all views of one VM share.
+// cache is the state shared by all views of one VM.
 type cache struct {
 	vm      *js.VM
 	members native.Members[*cache]
 	proto   *goja.Object
 	names   map[string]string // as written by scripts → canonical
 	empty   goja.Value
-	class   *native.Made // nil until the class Headers is asked for
-	last    *View        // the one whose method was last looked up: most likely the next this
+	class   *native.Made // nil until Headers is first used
+	last    *View        // the view of the last method lookup, and so the likely next receiver
 }
 
 type cacheKey struct{}
@@ -43,7 +43,7 @@ func cacheOf(vm *js.VM) *cache {
 // call has ended, so that an idle VM does not hold on to the last request.
 func Forget(vm *js.VM) { cacheOf(vm).last = nil }
 
-// prototype adds what dynamic objects cannot have themselves: Symbol.iterator.
+// prototype returns a prototype with Symbol.iterator, which dynamic objects cannot have themselves.
 func (c *cache) prototype() *goja.Object {
 	if c.proto == nil {
 		c.proto = native.Iterable(c.vm, func(call goja.FunctionCall) goja.Value { return entries(c, call) })
@@ -51,7 +51,7 @@ func (c *cache) prototype() *goja.Object {
 	return c.proto
 }
 
-// canonical is http.CanonicalHeaderKey that remembers.
+// canonical is a memoized http.CanonicalHeaderKey.
 func (c *cache) canonical(name string) string {
 	if known, ok := c.names[name]; ok {
 		return known
@@ -63,7 +63,7 @@ func (c *cache) canonical(name string) string {
 	return canonical
 }
 
-// name checks and canonicalises the name of a header that is to be set.
+// name validates and canonicalizes a header name.
 func (c *cache) name(what, name string) string {
 	if !httpguts.ValidHeaderFieldName(name) {
 		c.vm.ThrowType("%s: %q is not a valid header name", what, name)
@@ -71,8 +71,8 @@ func (c *cache) name(what, name string) string {
 	return c.canonical(name)
 }
 
-// Name checks and canonicalises the name of a header that is to be set. what
-// stands in front of the message when it throws.
+// Name validates and canonicalizes a header name. If it is invalid, Name throws a TypeError whose message begins with
+// what.
 func Name(vm *js.VM, what string, v goja.Value) string {
 	return cacheOf(vm).name(what, v.String())
 }
@@ -122,8 +122,8 @@ func (c *cache) values(v goja.Value) []string {
 	return values
 }
 
-// From reads headers that a script gives: other headers, pairs of name and value
-// in anything that can be iterated, or an object of names and values. what stands in front of the message when it throws.
+// From converts a script's value to headers. It accepts another headers object, an iterable of name-value pairs, or a
+// record. Error messages begin with what.
 func From(vm *js.VM, what string, v goja.Value) http.Header {
 	h := make(http.Header)
 	if native.Missing(v) {

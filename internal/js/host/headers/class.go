@@ -11,13 +11,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Global is the global class Headers.
+// Global returns the global Headers.
 func Global() js.Global {
 	return js.Global{Name: "Headers", New: func(vm *js.VM) goja.Value { return cacheOf(vm).headers().Constructor }}
 }
 
-// Web returns an object of the class Headers over h. A view stays on the VM and
-// with the class of its first use.
+// Web returns a Headers object backed by h. A view keeps the VM and the class of its first use.
 func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.c, v.web = cacheOf(vm), true
@@ -40,8 +39,8 @@ func (c *cache) headers() *native.Made {
 	return c.class
 }
 
-// webMethods are those of the class Headers. The ones that the web does not have
-// are there because other headers have them: add, clone, del, and values of a name.
+// webMethods are the methods of Headers. The nonstandard ones match the gateway's other header objects: add, clone,
+// del, and values with a name.
 var webMethods = map[string]native.Method[*cache]{
 	"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		name := c.asked("get", call)
@@ -74,12 +73,12 @@ var webMethods = map[string]native.Method[*cache]{
 	}},
 }
 
-// asked is the name of the header that a method was asked for.
+// asked validates and returns a method's header name argument.
 func (c *cache) asked(method string, call goja.FunctionCall) string {
 	return c.name("headers."+method, call.Argument(0).String())
 }
 
-// webValue is the value that a method was given. What cannot stand in a header throws.
+// webValue returns a method's header value argument, and throws if it is invalid.
 func (c *cache) webValue(method string, call goja.FunctionCall) string {
 	refuseSymbol(c.vm, call.Argument(1))
 	value := strings.Trim(call.Argument(1).String(), " \t\r\n")
@@ -101,7 +100,7 @@ func webDelete(c *cache, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// iterate makes a method that returns an iterator with an item per header.
+// iterate returns a method that returns an iterator with one item per header.
 func iterate(item func(name, value string) any) func(*cache, goja.FunctionCall) goja.Value {
 	return func(c *cache, call goja.FunctionCall) goja.Value {
 		var items []any

@@ -1,8 +1,6 @@
-// Package headers shows an http.Header to scripts, in two ways: as the web's class
-// Headers, and as the objects that ctx.request().headers and its like are, which
-// answer "" and not null for what is missing. The header stays where it is in Go;
-// nothing is copied. The package does not know which of the headers may be changed
-// or sent.
+// Package headers exposes an http.Header to scripts in two ways: as the standard Headers class, and as objects like
+// ctx.request().headers, which return "" instead of null for a missing header. Both are live views; nothing is copied.
+// The package does not decide which headers may be changed or sent.
 package headers
 
 import (
@@ -17,22 +15,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Guard tells whether a view may still be used: Check throws if not.
+// Guard controls access to a view. Check throws if the view may no longer be used.
 type Guard interface{ Check() }
 
-// View is the object over one http.Header. Its zero value is ready for Open.
+// View is the JavaScript object for one http.Header. Its zero value is ready for Open.
 type View struct {
 	c     *cache
 	guard Guard
 	obj   *goja.Object
 	h     http.Header
-	web   bool // an object of the class Headers
+	web   bool // whether it is a Headers instance
 }
 
 var _ goja.DynamicObject = (*View)(nil)
 
-// Open returns the object of the view, now over h. A view stays on the VM of its
-// first Open. guard may be nil.
+// Open binds the view to h and returns its object. A view stays on the VM of its first Open. guard may be nil.
 func (v *View) Open(vm *js.VM, guard Guard, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.c, v.guard = cacheOf(vm), guard
@@ -49,7 +46,7 @@ func (v *View) check() {
 	}
 }
 
-// Get implements goja.DynamicObject: a method, or the values of a header, joined.
+// Get implements goja.DynamicObject. It returns a method, or the joined values of a header.
 func (v *View) Get(key string) goja.Value {
 	v.check()
 	if !v.web {
@@ -90,7 +87,7 @@ func (v *View) Has(key string) bool {
 	return len(v.h[v.c.canonical(key)]) > 0
 }
 
-// method tells whether key names a method, and thus no header.
+// method reports whether key names a method instead of a header.
 func (v *View) method(key string) bool {
 	if native.IsObjectMember(key) {
 		return true
@@ -122,8 +119,8 @@ func (v *View) Keys() []string {
 	return names
 }
 
-// each calls fn for every header in the order of names; for Set-Cookie once per
-// value, since joined cookies cannot be told apart.
+// each calls fn for every header, sorted by name. It calls it once per value for Set-Cookie, whose values cannot be
+// joined.
 func (v *View) each(fn func(name, value string)) {
 	for _, name := range v.Keys() {
 		canonical := name
@@ -140,7 +137,7 @@ func (v *View) each(fn func(name, value string)) {
 	}
 }
 
-// of finds the view that a method was called on.
+// of returns the view that is a method's receiver.
 func (c *cache) of(this goja.Value) *View {
 	if v := c.last; v != nil && this == goja.Value(v.obj) {
 		v.check()

@@ -6,8 +6,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// methods are what headers can do. The table is filled in by init, because clone
-// makes a view, which has this table.
+// methods are the methods of a header object. init fills the table to avoid an initialization cycle through clone.
 var methods map[string]native.Method[*cache]
 
 func init() {

@@ -11,25 +11,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Host is what snippets can use.
+// Host is the environment in which snippets run.
 type Host struct {
 	Modules []js.Module
 	Globals []js.Global
 	Limits  js.Limits
-	// Prelude is in front of every snippet; it usually imports.
+	// Prelude is prepended to every snippet, usually for imports.
 	Prelude string
 	// Namespace is the one that snippets belong to.
 	Namespace string
 }
 
-// scope is what snippets run under.
 type scope struct{ namespace string }
 
-// Namespace is what host modules that keep data per namespace ask a scope for.
+// Namespace returns the namespace, for host modules that keep data per namespace.
 func (s scope) Namespace() string { return s.namespace }
 
-// Case is a snippet, the body of an async function, and what it must come to: the
-// JSON of what it returns, or the message of what it throws.
+// Case is a snippet, the body of an async function, with its expected result as JSON or its expected error message.
 type Case struct{ Code, Want, Err string }
 
 // Run runs the cases.
@@ -53,8 +51,7 @@ func (h Host) Run(t *testing.T, cases map[string]Case) {
 	}
 }
 
-// limits are those of the host, with more time than scripts have by default: machines that run tests
-// are slow.
+// limits returns the host's limits, with a higher default CPU limit for slow test machines.
 func (h Host) limits() js.Limits {
 	if h.Limits.CPU == 0 {
 		h.Limits.CPU = 2 * time.Second
@@ -62,7 +59,7 @@ func (h Host) limits() js.Limits {
 	return h.Limits
 }
 
-// Load loads a module whose top level is code, and returns what it fails with.
+// Load loads a module whose top level is code, and returns its error message, if any.
 func (h Host) Load(tb testing.TB, code string) string {
 	tb.Helper()
 	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: h.Modules, Globals: h.Globals})

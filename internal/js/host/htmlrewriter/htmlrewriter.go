@@ -57,7 +57,7 @@ type rule struct {
 	handlers map[markup.Kind]goja.Callable
 }
 
-// newRule is rule(handlers, selector). Document handlers have no selector.
+// newRule implements rule(handlers, selector). Document handlers have no selector.
 func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 	what, names := "HTMLRewriter.onDocument", map[markup.Kind]string{markup.Text: "text", markup.Comment: "comments"}
 	r := &rule{this: call.Argument(0), handlers: map[markup.Kind]goja.Callable{}}
@@ -96,8 +96,8 @@ type session struct {
 	doc     *markup.Rewriter
 	fresh   bool // there is new input
 
-	unit    *markup.Unit // that handlers may change; nil if none
-	object  goja.Value   // the same for scripts
+	unit    *markup.Unit // the unit that handlers may change, or nil
+	object  goja.Value   // its JavaScript object
 	called  int          // how many of its handlers have been called
 	reading []goja.Value // promises of content that was inserted
 }
@@ -107,7 +107,7 @@ func sessionOf(call goja.FunctionCall) *session {
 	return s
 }
 
-// open is open(rules, contentType, read).
+// open implements open(rules, contentType, read).
 func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 	s := &session{vm: vm, classes: classesOf(vm), read: native.Callback(vm, "read", call.Argument(2))}
 	var err error
@@ -172,7 +172,7 @@ func (s *session) nextHandler() (handler goja.Callable, this goja.Value) {
 	return nil, nil
 }
 
-// advance moves to the next unit. Scanning a large token is work like decoding, which does not count as computing.
+// advance moves to the next unit. Like decoding, scanning a large token is not charged to the CPU limit.
 func (s *session) advance() {
 	size := 0
 	if s.fresh {

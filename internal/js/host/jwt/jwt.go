@@ -1,5 +1,5 @@
-// Package jwt is the module "dgate/jwt": verify and sign for JSON Web Tokens. It accepts what the policy jwt
-// accepts.
+// Package jwt implements the module "dgate/jwt": verify and sign for JSON Web Tokens. It accepts the same tokens as the
+// jwt policy.
 package jwt
 
 import (
@@ -22,19 +22,20 @@ import (
 )
 
 const (
-	// maxPEM is how long the text of a key may be, in bytes: large ones take long, and nothing interrupts that.
+	// maxPEM is the maximum size of a PEM key, in bytes. Large keys are slow to process, and that cannot be
+	// interrupted.
 	maxPEM = 16 << 10
-	// maxIssuers is of how many issuers keys are kept.
+	// maxIssuers is the most issuers whose keys are cached.
 	maxIssuers = 100
 )
 
-// Module returns the module. Keys of issuers are read over transport.
+// Module returns the module. It fetches issuers' keys through transport.
 func Module(transport http.RoundTripper) js.Module {
 	r := &remotes{client: jwt.Client(transport), known: map[string]*jwt.Remote{}}
 	return js.Module{Name: "dgate/jwt", Exports: []js.Export{native.Function("verify", 2, r.verify), native.Function("sign", 2, sign)}}
 }
 
-// remotes are the keys that issuers publish, for all scripts.
+// remotes caches the published keys of issuers, for all scripts.
 type remotes struct {
 	client *http.Client
 	mu     sync.Mutex
@@ -56,7 +57,7 @@ func (r *remotes) of(url, issuer string) *jwt.Remote {
 	return found
 }
 
-// verify is verify(token, options).
+// verify implements verify(token, options).
 func (r *remotes) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	o := read(vm, "verify", call.Argument(1), "issuer", "tenants", "audience", "jwks", "secret", "pem", "algorithms", "leeway")
 	rules := jwt.Rules{Keys: r.keys(o), Issuer: o.text("issuer"), Tenants: o.texts("tenants"), Audience: o.texts("audience"), Leeway: jwt.Leeway}
@@ -73,7 +74,7 @@ func (r *remotes) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if goja.IsString(call.Argument(0)) {
 		text = call.Argument(0).String()
 	}
-	if scheme, rest, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") { // it is a header
+	if scheme, rest, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") { // an Authorization header value
 		text = strings.TrimSpace(rest)
 	}
 	return js.Async(vm, func(ctx context.Context) ([]byte, error) {
@@ -88,7 +89,7 @@ func (r *remotes) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}, native.ParseJSON)
 }
 
-// keys are where the options say. It throws if they do not.
+// keys returns the key source that the options specify, and throws if there is none.
 func (r *remotes) keys(o options) (keys jwt.Keys) {
 	var err error
 	switch o.only("secret", "pem", "jwks") {
@@ -111,7 +112,7 @@ func (r *remotes) keys(o options) (keys jwt.Keys) {
 	return keys
 }
 
-// sign is sign(claims, options).
+// sign implements sign(claims, options).
 func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	o := read(vm, "sign", call.Argument(1), "secret", "pem", "algorithm", "expiresIn")
 	claims := o.claims(call.Argument(0))
@@ -142,13 +143,13 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(text)
 }
 
-// claims are the JSON of the first argument of sign, with the times that the options say.
+// claims returns the first argument of sign as JSON, with the time claims that the options specify.
 func (o options) claims(v goja.Value) []byte {
 	data, err := o.vm.Stringify(v)
 	o.vm.Must(err)
 	var claims map[string]any
 	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.UseNumber() // as they are written
+	dec.UseNumber() // preserves number literals
 	if dec.Decode(&claims) != nil || claims == nil {
 		o.fail("the claims must be an object")
 	}

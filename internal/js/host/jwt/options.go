@@ -17,14 +17,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// options is the last argument of a function. Its methods throw for what is wrong.
+// options wraps a function's options argument. Its methods throw on invalid values.
 type options struct {
 	vm   *js.VM
-	what string // the function
+	what string // the function's name, for errors
 	obj  *goja.Object
 }
 
-// read checks the names of options: a misspelt one, or one that is undefined, would check nothing.
+// read validates the option names. A misspelled or undefined option would otherwise silently skip a check.
 func read(vm *js.VM, what string, v goja.Value, names ...string) options {
 	o := options{vm: vm, what: what}
 	obj, ok := v.(*goja.Object)
@@ -47,7 +47,7 @@ func (o options) fail(format string, args ...any) {
 	o.vm.ThrowType("%s: %s", o.what, fmt.Sprintf(format, args...))
 }
 
-// only is the one of some options that is there, or empty.
+// only returns which of the mutually exclusive options is set, or "".
 func (o options) only(names ...string) string {
 	names = slices.DeleteFunc(names, func(name string) bool { return o.obj.Get(name) == nil })
 	if len(names) > 1 {
@@ -56,7 +56,7 @@ func (o options) only(names ...string) string {
 	return strings.Join(names, "")
 }
 
-// text is an option that is a string, empty if it is missing.
+// text returns a string option, or "" if it is missing.
 func (o options) text(name string) string {
 	v := o.obj.Get(name)
 	if v == nil {
@@ -68,7 +68,7 @@ func (o options) text(name string) string {
 	return v.String()
 }
 
-// texts is an option that is a string or a list of them.
+// texts returns an option that is a string or an array of strings.
 func (o options) texts(name string) (list []string) {
 	obj, ok := o.obj.Get(name).(*goja.Object)
 	if !ok {
@@ -83,7 +83,7 @@ func (o options) texts(name string) (list []string) {
 	return list
 }
 
-// bytes is an option that is text or bytes.
+// bytes returns an option that is a string or a buffer.
 func (o options) bytes(name string) []byte {
 	data, ok := o.vm.Bytes(o.obj.Get(name))
 	if !ok {
@@ -100,7 +100,7 @@ func (o options) pem() string {
 	return text
 }
 
-// span is an option that is a time: a number of seconds or the text of a duration.
+// span returns a duration option: a number of seconds or a duration string.
 func (o options) span(name string) time.Duration {
 	v := o.obj.Get(name)
 	if goja.IsNumber(v) && v.ToFloat() >= 0 && v.ToFloat() <= math.MaxInt32 {
@@ -113,7 +113,7 @@ func (o options) span(name string) time.Duration {
 	return d
 }
 
-// algorithm is one by its name, if it is among those of the keys.
+// algorithm returns the named algorithm, and throws unless the key supports it.
 func (o options) algorithm(option, name string, of []jose.SignatureAlgorithm) jose.SignatureAlgorithm {
 	if !slices.Contains(of, jose.SignatureAlgorithm(name)) {
 		o.fail("%s: %q does not match this key type, which supports %s", option, name, jwt.Names(of))

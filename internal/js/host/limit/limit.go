@@ -1,5 +1,5 @@
-// Package limit is the module "dgate/limit": rate limits for what scripts decide themselves. They hold for all
-// nodes of a cluster, as those of the policy rate-limit do.
+// Package limit implements the module "dgate/limit": rate limits that scripts apply themselves. Like those of the
+// rate-limit policy, they are cluster-wide.
 package limit
 
 import (
@@ -22,7 +22,7 @@ func Module(limiter *ratelimit.Limiter) js.Module {
 	}}
 }
 
-// take is take(key, limit, window, burst | options): {allowed, remaining, retryAfter}.
+// take implements take(key, limit, window, burst | options), which returns {allowed, remaining, retryAfter}.
 func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Value {
 	key := call.Argument(0)
 	if !goja.IsString(key) || key.String() == "" {
@@ -105,7 +105,7 @@ func newRule(vm *js.VM, limit int, window goja.Value, o options) (ratelimit.Rule
 	return ratelimit.NewRule(limit, o.burst, length), length.String()
 }
 
-// integer reads an argument that is a whole number within bounds.
+// integer returns an integer argument, and throws if it is out of range.
 func integer(vm *js.VM, name string, v goja.Value, least, most int) int {
 	n := v.ToFloat()
 	if !goja.IsNumber(v) || n != math.Trunc(n) || n < float64(least) || n > float64(most) {
@@ -114,11 +114,11 @@ func integer(vm *js.VM, name string, v goja.Value, least, most int) int {
 	return int(n)
 }
 
-// span is a number of seconds, or the text of a duration. It is 0 for anything else.
+// span parses a number of seconds or a duration string. It returns 0 for anything else.
 func span(v goja.Value) time.Duration {
 	if goja.IsNumber(v) {
 		return time.Duration(min(max(v.ToFloat(), 0), 2*ratelimit.MaxWindow.Seconds()) * float64(time.Second))
 	}
-	d, _ := duration.Parse(v.String()) // 0 if it is none
+	d, _ := duration.Parse(v.String()) // 0 if invalid
 	return d
 }

@@ -8,31 +8,31 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Class describes a class whose objects are Go data. C is what the package keeps per VM.
+// Class describes a JavaScript class whose instances are backed by Go data. C is the host package's per-VM state.
 type Class[C any] struct {
-	// Name of the class.
+	// Name is the name of the class.
 	Name string
-	// Arity is the length that the constructor shows.
+	// Arity is the constructor's length property.
 	Arity int
-	// New makes the data of an object. It throws by panicking.
+	// New creates the data of an instance. It throws by panicking.
 	New func(c C, call goja.ConstructorCall) goja.DynamicObject
-	// Methods are those of the objects, Static those of the class itself.
+	// Methods are the instance methods, and Static the static ones.
 	Methods, Static map[string]Method[C]
-	// Properties are what the objects have of themselves, for those of subclasses.
+	// Properties lists the own properties of instances, so that instances of subclasses can inherit them.
 	Properties []string
-	// Iterator names the method that Symbol.iterator stands for; empty for none.
+	// Iterator names the method to use as Symbol.iterator, or is empty.
 	Iterator string
 }
 
-// Made is a class on one VM.
+// Made is a class that has been instantiated on one VM.
 type Made struct {
-	// Constructor is what scripts know by the name of the class.
+	// Constructor is the class's constructor function.
 	Constructor *goja.Object
 	proto       *goja.Object
 	vm          *js.VM
 }
 
-// Make makes the class for a VM. The functions of its methods are made on first use.
+// Make instantiates the class on a VM. Its methods are created on first use.
 func (class *Class[C]) Make(vm *js.VM, c C) *Made {
 	rt := vm.Runtime()
 	var ctor *goja.Object
@@ -54,7 +54,7 @@ func (class *Class[C]) Make(vm *js.VM, c C) *Made {
 	return &Made{Constructor: ctor, proto: proto, vm: vm}
 }
 
-// Object makes an object of the class.
+// Object returns a new instance backed by data.
 func (m *Made) Object(data goja.DynamicObject) *goja.Object {
 	return m.vm.NewInstance(data, m.proto)
 }
@@ -63,7 +63,7 @@ func symbol(vm *js.VM, obj *goja.Object, name *goja.Symbol, v goja.Value) {
 	vm.Must(obj.DefineDataPropertySymbol(name, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE))
 }
 
-// Data returns the Go data behind an object of a class, if v is one of type T.
+// Data returns the Go data behind the instance v, if it has type T.
 func Data[T goja.DynamicObject](v goja.Value) (data T, ok bool) {
 	if obj, isObject := v.(*goja.Object); isObject && obj.ExportType() == reflect.TypeFor[T]() {
 		data, ok = obj.Export().(T)
@@ -78,8 +78,7 @@ func Methods[C any](vm *js.VM, c C, table map[string]Method[C]) *goja.Object {
 	return vm.Runtime().NewDynamicObject(&lazyMethods[C]{vm: vm, c: c, members: Members[C]{Table: table}})
 }
 
-// lazyMethods is the prototype of the prototype of a class: it has the methods
-// that nothing has replaced.
+// lazyMethods is the prototype of a class's prototype. It supplies the methods that scripts have not overridden.
 type lazyMethods[C any] struct {
 	vm      *js.VM
 	c       C
@@ -101,8 +100,8 @@ func (l *lazyMethods[C]) Delete(key string) bool { return !l.Has(key) }
 // Keys implements goja.DynamicObject: methods of classes are not enumerable.
 func (l *lazyMethods[C]) Keys() []string { return nil }
 
-// Opaque is a goja.DynamicObject without properties. What embeds it can be handed
-// through scripts, which learn nothing of it.
+// Opaque is a goja.DynamicObject without properties. A type that embeds it can be passed through scripts without
+// exposing anything.
 type Opaque struct{}
 
 // Get implements goja.DynamicObject.
@@ -120,9 +119,8 @@ func (Opaque) Delete(string) bool { return true }
 // Keys implements goja.DynamicObject.
 func (Opaque) Keys() []string { return nil }
 
-// IsObjectMember tells whether every object has a member of that name, from
-// Object.prototype. Views over what clients send, who can choose any name, must not
-// look for these among it: query.hasOwnProperty("a") would call a text.
+// IsObjectMember reports whether name is a member of Object.prototype. Views of client-supplied data must not let the
+// client shadow these names, or query.hasOwnProperty("a") would call a string.
 func IsObjectMember(name string) bool {
 	switch name {
 	case "constructor", "hasOwnProperty", "isPrototypeOf", "propertyIsEnumerable", "toLocaleString", "toString", "valueOf",

@@ -7,19 +7,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Coded makes an error of the store one that scripts can tell from others: an Error
-// with a property code, such as "not_found", and with fields where fields are wrong.
+// Coded wraps a store error so that scripts see an Error with a code property, such as "not_found", and with a fields
+// property if there are field errors.
 func Coded(err error) error { return &coded{err} }
 
 type coded struct{ error }
 
-// Unwrap gives the error of the store.
+// Unwrap returns the store error.
 func (e *coded) Unwrap() error { return e.error }
 
-// Object is what js.VM.Error returns for the error.
+// Object returns the JavaScript error object, for js.VM.Error.
 func (e *coded) Object(vm *js.VM) *goja.Object {
 	obj, rt := vm.Error(e.error), vm.Runtime()
-	_ = obj.Set("code", string(resource.CodeOf(e.error))) // of new objects, this and the next cannot fail
+	_ = obj.Set("code", string(resource.CodeOf(e.error))) // Set cannot fail on these new objects
 	if wrong := resource.FieldErrors(e.error); len(wrong) > 0 {
 		fields := make([]any, len(wrong))
 		for i, f := range wrong {

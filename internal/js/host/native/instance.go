@@ -6,15 +6,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// inner is where an object of a subclass keeps the object with the Go data, and where a prototype says
-// that it has the properties of that.
+// inner is the key under which a subclass instance holds the object with the Go data. On a prototype, it marks that
+// inherit has run.
 var inner = goja.NewSymbol("data") //nolint:gochecknoglobals // symbols are compared by identity, and never change
 
-// Instance makes what the constructor of a class returns. class is that constructor, and properties
-// are what its objects have of themselves.
+// Instance creates the result of the constructor class. properties lists the own properties of its instances.
 //
-// An object of a subclass is a plain one, so that its fields are not passed to the data. It has the data in a
-// property, and finds the properties of it in the prototype of the class.
+// An instance of a subclass is an ordinary object, so that its fields are not passed to data. It holds data in a
+// property, and inherits accessors for data's properties from the class's prototype.
 func Instance(vm *js.VM, class *goja.Object, call goja.ConstructorCall, data goja.DynamicObject, properties []string) *goja.Object {
 	if call.NewTarget == nil || call.NewTarget == class {
 		return vm.NewInstance(data, call.This.Prototype())
@@ -31,7 +30,7 @@ func hide(vm *js.VM, obj *goja.Object, v goja.Value) {
 	vm.Must(obj.DefineDataPropertySymbol(inner, v, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
 }
 
-// inherit gives a prototype the properties that its dynamic objects have themselves, once.
+// inherit defines accessors on proto for the own properties of its dynamic instances, once.
 func inherit(vm *js.VM, proto *goja.Object, properties []string) {
 	if proto.GetSymbol(inner) != nil {
 		return
@@ -56,7 +55,7 @@ func inherit(vm *js.VM, proto *goja.Object, properties []string) {
 	}
 }
 
-// holder returns the Go data behind an object of a class or of a subclass, or nil.
+// holder returns the Go data behind an instance of a class or subclass, or nil.
 func holder(v goja.Value) goja.DynamicObject {
 	obj, ok := v.(*goja.Object)
 	if !ok {

@@ -1,6 +1,6 @@
-// Package native has what host packages share to show Go data to scripts without
-// reflection: tables of methods whose functions are made on first use, once per
-// VM, and small conversions. It knows no module and keeps no state of its own.
+// Package native helps host packages expose Go data to scripts without reflection. It provides method tables whose
+// functions are created on first use, once per VM, and small conversions. It depends on no host module and has no state
+// of its own.
 package native
 
 import (
@@ -17,22 +17,22 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Method is a function that objects of one kind have. C is what the package keeps per VM.
+// Method describes a method of a host object. C is the host package's per-VM state.
 type Method[C any] struct {
-	// Arity is the length that the function shows.
+	// Arity is the function's length property.
 	Arity int
-	// Call is the function. It throws by panicking, as goja's natives do.
+	// Call implements the method. Like goja's native functions, it throws by panicking.
 	Call func(c C, call goja.FunctionCall) goja.Value
 }
 
-// Members are the methods of one kind of object on one VM.
+// Members holds the methods of one kind of object on one VM.
 type Members[C any] struct {
-	// Table are the methods by name, the same on all VMs.
+	// Table holds the methods by name. All VMs share it.
 	Table map[string]Method[C]
 	made  map[string]*goja.Object
 }
 
-// Has tells whether there is a method called name.
+// Has reports whether there is a method called name.
 func (m *Members[C]) Has(name string) bool {
 	_, ok := m.Table[name]
 	return ok
@@ -55,14 +55,14 @@ func (m *Members[C]) Get(vm *js.VM, c C, name string) goja.Value {
 	return fn
 }
 
-// Function is an export of a module, or a global, that is a function.
+// Function returns a module export or global that is a native function.
 func Function(name string, arity int, fn func(*js.VM, goja.FunctionCall) goja.Value) js.Export {
 	return js.Export{Name: name, New: func(vm *js.VM) goja.Value {
 		return vm.Func(name, arity, func(call goja.FunctionCall) goja.Value { return fn(vm, call) })
 	}}
 }
 
-// Callback is the function that a script gave; anything else throws.
+// Callback returns v as a function, or throws a TypeError.
 func Callback(vm *js.VM, what string, v goja.Value) goja.Callable {
 	fn, ok := goja.AssertFunction(v)
 	if !ok {
@@ -71,7 +71,7 @@ func Callback(vm *js.VM, what string, v goja.Value) goja.Callable {
 	return fn
 }
 
-// Invoke calls back into the script. What the script throws passes through.
+// Invoke calls a JavaScript function and propagates its exception.
 func Invoke(fn goja.Callable, this goja.Value, args ...goja.Value) goja.Value {
 	return Rethrow(fn(this, args...))
 }
@@ -84,7 +84,7 @@ func Rethrow[T any](v T, err error) T {
 	return v
 }
 
-// Construct calls one of the constructors of the global scope.
+// Construct calls the named global constructor.
 func Construct(vm *js.VM, name string, args ...goja.Value) goja.Value {
 	return Rethrow(vm.Runtime().New(vm.Runtime().GlobalObject().Get(name), args...))
 }
@@ -94,7 +94,7 @@ func Uint8Array(vm *js.VM, data []byte) goja.Value {
 	return Construct(vm, "Uint8Array", vm.ArrayBuffer(data))
 }
 
-// ParseJSON is [js.VM.ParseJSON], but throws its error.
+// ParseJSON is like [js.VM.ParseJSON], but throws its error.
 func ParseJSON(vm *js.VM, data []byte) goja.Value {
 	v, err := vm.ParseJSON(data)
 	vm.Must(err)
@@ -117,8 +117,8 @@ func Promise(vm *js.VM, fn func() goja.Value) goja.Value {
 	return promise
 }
 
-// Entries calls fn with the own enumerable properties of obj. Unlike with Keys and Get, a name may end in the
-// middle of a character, as slice leaves it.
+// Entries calls fn for each own enumerable property of obj. Unlike Keys and Get, it preserves names that contain lone
+// surrogates.
 func Entries(vm *js.VM, obj *goja.Object, fn func(name, v goja.Value)) {
 	class, _ := vm.Runtime().GlobalObject().Get("Object").(*goja.Object)
 	list := Invoke(Callback(vm, "Object.entries", class.Get("entries")), class, obj)
@@ -143,7 +143,7 @@ func Iterate(vm *js.VM, list *goja.Object) goja.Value {
 	return Invoke(Callback(vm, "Array.prototype.values", list.Get("values")), list)
 }
 
-// Strings is an array of strings.
+// Strings converts list to a JavaScript array.
 func Strings(vm *js.VM, list []string) goja.Value {
 	items := make([]any, len(list))
 	for i, s := range list {
@@ -152,12 +152,12 @@ func Strings(vm *js.VM, list []string) goja.Value {
 	return vm.Runtime().NewArray(items...)
 }
 
-// Missing tells whether v is undefined, null or absent.
+// Missing reports whether v is undefined, null or nil.
 func Missing(v goja.Value) bool {
 	return v == nil || goja.IsUndefined(v) || goja.IsNull(v)
 }
 
-// Text is v as a string, empty for undefined and null.
+// Text converts v to a string. It returns "" for undefined and null.
 func Text(v goja.Value) string {
 	if Missing(v) {
 		return ""
@@ -165,13 +165,13 @@ func Text(v goja.Value) string {
 	return v.String()
 }
 
-// IsPromise tells whether v is a promise of the language.
+// IsPromise reports whether v is a native promise.
 func IsPromise(v goja.Value) bool {
 	obj, ok := v.(*goja.Object)
 	return ok && obj.ExportType() == reflect.TypeFor[*goja.Promise]()
 }
 
-// Catch has fn called with what a promise of the language is rejected with.
+// Catch registers fn as a rejection handler of a native promise.
 func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 	obj, _ := promise.(*goja.Object)
 	Invoke(Callback(vm, "Promise.prototype.catch", obj.Get("catch")), obj, vm.Func("catch", 1, func(call goja.FunctionCall) goja.Value {
@@ -180,10 +180,10 @@ func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 	}))
 }
 
-// class names what kind of object obj is.
+// class returns the class name of obj.
 func class(obj *goja.Object) string {
 	name := js.ClassName(obj)
-	if name == "Object" { // which goja also says of everything newer than ES5
+	if name == "Object" { // goja also reports this for every class newer than ES5
 		if tag := obj.GetSymbol(goja.SymToStringTag); goja.IsString(tag) {
 			return tag.String()
 		}
@@ -191,8 +191,7 @@ func class(obj *goja.Object) string {
 	return name
 }
 
-// TypeName names the type of v for messages: the class of an object, else what
-// typeof says.
+// TypeName returns the type of v for error messages: an object's class, or else the result of typeof.
 func TypeName(v goja.Value) string {
 	switch x := v.(type) {
 	case nil:
@@ -215,9 +214,8 @@ func TypeName(v goja.Value) string {
 	return "boolean"
 }
 
-// Namespace names the namespace that the running script belongs to, for the
-// function called what, which keeps data per namespace. Outside of a hook there is
-// none: then it throws.
+// Namespace returns the namespace of the running script. Outside a hook there is none, so it throws an error that names
+// the function what.
 func Namespace(vm *js.VM, what string) string {
 	scope := vm.Scope()
 	switch {
@@ -233,7 +231,7 @@ func Namespace(vm *js.VM, what string) string {
 	return ""
 }
 
-// Duration reads a time: a number of seconds or the text of a duration.
+// Duration parses a number of seconds or a duration string.
 func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 	switch {
 	case goja.IsNumber(v):
@@ -253,11 +251,11 @@ func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 	return 0
 }
 
-// maxTrusted is up to which announced size a buffer is allocated before the body has arrived.
+// maxTrusted is the largest declared body size for which the buffer is allocated in advance.
 const maxTrusted = 1 << 20
 
-// ReadAll is [io.ReadAll] for a body whose announced size is known, or -1. The result has little spare capacity, which
-// the memory budget would not count.
+// ReadAll is like [io.ReadAll] for a body with a declared size, or -1 if unknown. The result has little spare capacity,
+// which the memory budget would not count.
 func ReadAll(r io.Reader, size int64) ([]byte, error) {
 	if size < 0 || size > maxTrusted {
 		return io.ReadAll(r)

@@ -8,32 +8,32 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Script is a part of the host that is written in JavaScript: an expression that is a function. A VM calls
-// it once, when it first needs what it returns.
+// Script is host code that is written in JavaScript, as a function expression. A VM calls it once, when its result is
+// first needed.
 type Script struct {
 	name    string
 	program func() *goja.Program // compiled once per process
 	args    func(*js.VM) []goja.Value
 }
 
-// NewScript returns a script that gets args, or nothing if args is nil.
+// NewScript returns a script that is called with args, or with no arguments if args is nil.
 func NewScript(name, source string, args func(*js.VM) []goja.Value) *Script {
 	return &Script{name, sync.OnceValue(func() *goja.Program { return goja.MustCompile(name, source, true) }), args}
 }
 
-// Needs are arguments of a script: one object with these properties.
+// Needs returns the arguments for a script that takes one object with these properties.
 func Needs(exports ...js.Export) func(*js.VM) []goja.Value {
 	return func(vm *js.VM) []goja.Value { return []goja.Value{vm.Lazy(exports)} }
 }
 
-// made is what a script has returned in one VM, nil until then.
+// made holds a script's result on one VM. The object is nil until the script has run.
 type made struct{ *goja.Object }
 
 func (s *Script) made(vm *js.VM) *made {
 	return vm.Value(s, func(*js.VM) any { return new(made) }).(*made)
 }
 
-// Object is what the script returns.
+// Object returns the script's result, running the script if necessary.
 func (s *Script) Object(vm *js.VM) *goja.Object {
 	m := s.made(vm)
 	if m.Object == nil {
@@ -48,7 +48,7 @@ func (s *Script) Object(vm *js.VM) *goja.Object {
 	return m.Object
 }
 
-// Exports are properties of what the script returns.
+// Exports returns the named properties of the script's result as exports.
 func (s *Script) Exports(names ...string) []js.Export {
 	exports := make([]js.Export, len(names))
 	for i, name := range names {
@@ -62,21 +62,22 @@ func (s *Script) Call(vm *js.VM, name string, args ...goja.Value) goja.Value {
 	return Invoke(Callback(vm, name, s.Object(vm).Get(name)), goja.Undefined(), args...)
 }
 
-// Is asks the script's function test about a value. Before the script has run there is no object of its classes.
+// Is calls the script's predicate test on v. It reports false if the script has not run, because no instance of its
+// classes can exist yet.
 func (s *Script) Is(vm *js.VM, test string, v goja.Value) bool {
 	_, ok := v.(*goja.Object)
 	return ok && s.made(vm).Object != nil && s.Call(vm, test, v).ToBoolean()
 }
 
-// Define sets a property that is not enumerable, as those of classes are.
+// Define defines a non-enumerable property, like a class member.
 func Define(vm *js.VM, obj *goja.Object, name string, v goja.Value) {
 	vm.Must(obj.DefineDataProperty(name, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE))
 }
 
-// Truthy tells whether v counts as true; absent values do not.
+// Truthy reports whether v is non-nil and truthy.
 func Truthy(v goja.Value) bool { return v != nil && v.ToBoolean() }
 
-// Set sets a property as scripts do.
+// Set assigns a property, and throws on failure.
 func Set(vm *js.VM, obj *goja.Object, name string, v goja.Value) {
 	vm.Must(obj.Set(name, v))
 }

@@ -10,8 +10,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// UTF8 is the text in b. Where b is not UTF-8, it has U+FFFD as browsers put it:
-// one for as many bytes as may begin a character.
+// UTF8 decodes b as the Encoding standard specifies: each maximal invalid subsequence becomes one U+FFFD.
 func UTF8(b []byte) string {
 	if utf8.Valid(b) {
 		return string(b)
@@ -20,7 +19,7 @@ func UTF8(b []byte) string {
 	return string(text)
 }
 
-// WellFormed tells whether a string has no half of a surrogate pair in it.
+// WellFormed reports whether a string has no lone surrogates.
 func WellFormed(v goja.Value) bool {
 	s, ok := v.ToString().(goja.String)
 	if !ok {

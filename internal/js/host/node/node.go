@@ -1,6 +1,6 @@
-// Package node has modules of Node.js that packages of npm import and that only compute: path, events,
-// assert, querystring, string_decoder, crypto and stream/web. They are written in JavaScript, which a VM
-// runs when it first needs one. Package nodeutil has util, and package buffer has buffer.
+// Package node implements the I/O-free Node.js modules that npm packages commonly import: path, events, assert,
+// querystring, string_decoder, crypto and stream/web. They are written in JavaScript and loaded on first use. See also
+// packages nodeutil and buffer.
 package node
 
 import (
@@ -20,14 +20,14 @@ import (
 //go:embed *.js
 var files embed.FS
 
-// module is one that is written in JavaScript: a function of what it needs of the host.
+// module is a module that is written in JavaScript, as a function of its host dependencies.
 type module struct {
 	name    string
 	exports []string
 	needs   []js.Export
 }
 
-// Modules returns the modules. hashes is what "dgate/crypto" exports, and web what the global crypto is.
+// Modules returns the modules. hashes holds the exports of "dgate/crypto", and web is the global crypto.
 func Modules(hashes []js.Export, web js.Global) []js.Module {
 	list := []module{
 		{name: "path", exports: []string{"basename", "delimiter", "dirname", "extname", "format", "isAbsolute", "join", "normalize", "parse", "posix", "relative", "resolve", "sep"}},
@@ -50,7 +50,7 @@ func Modules(hashes []js.Export, web js.Global) []js.Module {
 	return modules
 }
 
-// module is the module for the engine. What it is as a whole is its default export.
+// module converts m to a host module. The script's result is the default export.
 func (m module) module() js.Module {
 	source, _ := files.ReadFile(path.Base(m.name) + ".js") // it is embedded
 	script := native.NewScript(m.name, string(source), native.Needs(m.needs...))

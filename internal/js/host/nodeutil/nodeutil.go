@@ -1,5 +1,5 @@
-// Package nodeutil is the module "util": the functions of Node's util that programs
-// use most. Those that are about streams and the command line are not here.
+// Package nodeutil implements the most commonly used functions of Node's "util" module. It omits those for streams and
+// the command line.
 package nodeutil
 
 import (
@@ -15,10 +15,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// maxText is how long a text of format may get, in bytes.
+// maxText is the maximum size of the result of format, in bytes.
 const maxText = 32 << 20
 
-// Module returns the module. Exports of others, such as TextEncoder, are its own as well.
+// Module returns the module, which also re-exports others, such as TextEncoder.
 func Module(others ...js.Export) js.Module {
 	return js.Module{Name: "util", Exports: slices.Concat([]js.Export{
 		native.Function("format", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -29,7 +29,7 @@ func Module(others ...js.Export) js.Module {
 	}, script.Exports("promisify", "inherits", "callbackify", "debuglog", "deprecate", "isDeepStrictEqual"), others)}
 }
 
-// Comparing is what the module "assert" needs: inspect, and same(a, b, strict).
+// Comparing returns the dependencies of the module "assert": inspect, and same(a, b, strict).
 func Comparing() []js.Export {
 	return append([]js.Export{{Name: "inspect", New: newInspect}}, script.Exports("same")...)
 }
@@ -39,8 +39,7 @@ var source string
 
 var script = native.NewScript("util", source, nil)
 
-// newInspect makes inspect(value, options), of which the option depth counts, and
-// inspect(value, showHidden, depth).
+// newInspect creates inspect(value, options) and inspect(value, showHidden, depth). Only the depth option is supported.
 func newInspect(vm *js.VM) goja.Value {
 	fn := vm.Func("inspect", 2, func(call goja.FunctionCall) goja.Value {
 		depth := call.Argument(2)
@@ -55,7 +54,7 @@ func newInspect(vm *js.VM) goja.Value {
 
 func inspect(vm *js.VM, v, depth goja.Value) string {
 	switch {
-	case goja.IsString(v): // quoted, as inside of something
+	case goja.IsString(v): // quoted, like a nested string
 		return strings.TrimSuffix(strings.TrimPrefix(vm.Inspect(vm.Runtime().NewArray(v)), "[ "), " ]")
 	case depth == nil || goja.IsUndefined(depth):
 		return vm.Inspect(v)
@@ -65,7 +64,7 @@ func inspect(vm *js.VM, v, depth goja.Value) string {
 	return vm.InspectDepth(v, int(min(depth.ToFloat(), math.MaxInt32)))
 }
 
-// types are the tests of util.types.
+// types returns the predicates of util.types.
 func types() []js.Export {
 	tests := []struct {
 		name string

@@ -1,5 +1,4 @@
-// Package performance is the global performance: a clock that only goes forward.
-// It keeps no marks and measures.
+// Package performance implements the global performance: a monotonic clock, without marks or measures.
 package performance
 
 import (
@@ -12,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Global returns the global.
+// Global returns the global performance.
 func Global() js.Global {
 	return js.Global{Name: "performance", New: func(vm *js.VM) goja.Value {
 		return vm.Lazy([]js.Export{
@@ -29,8 +28,8 @@ func Global() js.Global {
 	}}
 }
 
-// origin is when the clock has started: when it is first read in this process.
+// origin is the time origin: the first time that this process read the clock.
 var origin = sync.OnceValue(time.Now)
 
-// milliseconds has three decimals.
+// milliseconds converts d to milliseconds, with microsecond precision.
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

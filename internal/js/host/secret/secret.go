@@ -1,6 +1,5 @@
-// Package secret is the module "dgate/secret": what operators have stored as
-// secrets, for the modules of the same namespace. It writes no secrets, and keeps
-// none.
+// Package secret implements the module "dgate/secret", which lets modules read the secrets of their namespace. It
+// neither writes nor caches secrets.
 package secret
 
 import (
@@ -12,10 +11,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Source is where secrets are.
+// Source provides secrets.
 type Source interface {
-	// Secret returns the secret of a namespace, in the clear; false if there is none. It works on
-	// what this node has stored and does not wait for others. The error never contains the secret.
+	// Secret returns the plaintext of a secret, or false if it does not exist. It reads this node's local state without
+	// waiting for other nodes. The error never contains the secret.
 	Secret(ctx context.Context, namespace, name string) (value string, ok bool, err error)
 }
 
@@ -30,7 +29,7 @@ func Module(src Source) js.Module {
 	}}
 }
 
-// getSecret is getSecret(name): the secret, or null.
+// getSecret implements getSecret(name), which returns the secret or null.
 func getSecret(vm *js.VM, src Source, name goja.Value) goja.Value {
 	if !goja.IsString(name) {
 		vm.ThrowType("getSecret: expected the name of a secret, a string, got %s", native.TypeName(name))

@@ -11,10 +11,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// maxInteger is the largest integer that numbers of the language hold exactly.
+// maxInteger is Number.MAX_SAFE_INTEGER.
 const maxInteger = 1<<53 - 1
 
-// arguments are those of one call of a function. Its methods throw what is wrong.
+// arguments wraps the arguments of one function call. Its methods throw on invalid values.
 type arguments struct {
 	vm        *js.VM
 	what      string // the name of the function
@@ -22,7 +22,7 @@ type arguments struct {
 	call      goja.FunctionCall
 }
 
-// name is an argument that is a string.
+// name returns a string argument.
 func (a *arguments) name(i int, expected string) string {
 	v := a.call.Argument(i)
 	if !goja.IsString(v) {
@@ -31,8 +31,8 @@ func (a *arguments) name(i int, expected string) string {
 	return a.wellFormed(expected, v)
 }
 
-// wellFormed is the text of a string. One with half a character in it has no text: with a
-// replacement there, it would be the name of something else.
+// wellFormed converts v to a Go string, and throws if it has a lone surrogate. Replacing that with U+FFFD would yield a
+// different name.
 func (a *arguments) wellFormed(name string, v goja.Value) string {
 	text := v.String()
 	if strings.ContainsRune(text, utf8.RuneError) && !native.WellFormed(v) {
@@ -41,7 +41,7 @@ func (a *arguments) wellFormed(name string, v goja.Value) string {
 	return text
 }
 
-// object is an argument that is an object.
+// object returns an object argument.
 func (a *arguments) object(i int, expected string) properties {
 	obj, ok := a.call.Argument(i).(*goja.Object)
 	if !ok {
@@ -50,7 +50,7 @@ func (a *arguments) object(i int, expected string) properties {
 	return properties{a, obj}
 }
 
-// options is an argument that is an object or missing.
+// options returns an optional object argument.
 func (a *arguments) options(i int) properties {
 	if native.Missing(a.call.Argument(i)) {
 		return properties{a, nil}
@@ -58,13 +58,13 @@ func (a *arguments) options(i int) properties {
 	return a.object(i, "{ option: value }")
 }
 
-// properties are those of an object that a script has handed in. Without an object all are missing.
+// properties reads the properties of an object argument. If obj is nil, all are missing.
 type properties struct {
 	*arguments
 	obj *goja.Object
 }
 
-// get is a property, nil if it is missing, undefined or null.
+// get returns a property, or nil if it is missing, undefined or null.
 func (p properties) get(name string) goja.Value {
 	if p.obj == nil {
 		return nil
@@ -75,7 +75,7 @@ func (p properties) get(name string) goja.Value {
 	return nil
 }
 
-// text is a property that is a string, or without one something else.
+// text returns a string property, or without if it is missing.
 func (p properties) text(name, without string) string {
 	v := p.get(name)
 	if v == nil {
@@ -87,7 +87,7 @@ func (p properties) text(name, without string) string {
 	return p.wellFormed(name, v)
 }
 
-// required is a property that is a string and must be there.
+// required returns a string property that must not be empty.
 func (p properties) required(name string) string {
 	text := p.text(name, "")
 	if text == "" {
@@ -99,7 +99,7 @@ func (p properties) required(name string) string {
 	return text
 }
 
-// texts is a property that is an array of strings.
+// texts returns a property that is an array of strings.
 func (p properties) texts(name string) []string {
 	v := p.get(name)
 	if v == nil {
@@ -120,7 +120,7 @@ func (p properties) texts(name string) []string {
 	return texts
 }
 
-// integer is a property that is an integer from 0, or without one something else.
+// integer returns an integer property from 0 to most, or without if it is missing.
 func (p properties) integer(name string, without, most int) int {
 	v := p.get(name)
 	if v == nil {
@@ -137,7 +137,7 @@ func (p properties) integer(name string, without, most int) int {
 	return 0
 }
 
-// json is a property as JSON, nil if it is undefined.
+// json returns a property as JSON, or nil if it is undefined.
 func (p properties) json(name string) []byte {
 	v := p.obj.Get(name)
 	data := native.Rethrow(p.vm.Stringify(v))
@@ -147,7 +147,7 @@ func (p properties) json(name string) []byte {
 	return data
 }
 
-// condition is the option ifVersion.
+// condition returns the option ifVersion, or nil.
 func (p properties) condition() *Condition {
 	if p.get("ifVersion") == nil {
 		return nil
@@ -155,14 +155,14 @@ func (p properties) condition() *Condition {
 	return &Condition{Version: uint64(p.integer("ifVersion", 0, maxInteger))}
 }
 
-// own refuses an object that names another namespace than the module's.
+// own throws if the object names a namespace other than the module's.
 func (p properties) own(namespace string) {
 	if named := p.text("namespace", ""); named != "" && named != namespace {
 		p.vm.ThrowType("%s: a module of namespace %s cannot write to namespace %s", p.what, namespace, named)
 	}
 }
 
-// key is what names a document of the module's namespace.
+// key returns the key of a document in the module's namespace.
 func (p properties) key(namespace string) Key {
 	p.own(namespace)
 	return Key{Namespace: namespace, Collection: p.required("collection"), ID: p.required("id")}

@@ -12,10 +12,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// maxChanges is how many documents one call changes.
+// maxChanges is the most documents that one call may change.
 const maxChanges = 1000
 
-// addDocument is addDocument({id, collection, data, expiresAt, increment}, {ifVersion}): the document as it is stored.
+// addDocument implements addDocument({id, collection, data, expiresAt, increment}, {ifVersion}), which resolves to the
+// stored document.
 func (m module) addDocument(a *arguments) goja.Value {
 	c := a.object(0, "{ id, collection, data }").stored()
 	c.If = a.options(1).condition()
@@ -28,8 +29,8 @@ func (m module) addDocument(a *arguments) goja.Value {
 	}, documentObject)
 }
 
-// changeDocuments is changeDocuments([{id, collection, data, expiresAt, increment, delete, ifVersion}]): all of
-// them as they are stored, null for those that were deleted.
+// changeDocuments implements changeDocuments([{id, collection, data, expiresAt, increment, delete, ifVersion}]), which
+// resolves to the stored documents, with null for deleted ones.
 func (m module) changeDocuments(a *arguments) goja.Value {
 	list, ok := a.call.Argument(0).(*goja.Object)
 	if !ok || js.ClassName(list) != "Array" {
@@ -59,7 +60,7 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 	})
 }
 
-// change is one of several.
+// change parses one element of the argument of changeDocuments.
 func (a *arguments) change(item goja.Value) (c Change) {
 	obj, ok := item.(*goja.Object)
 	if !ok {
@@ -75,7 +76,7 @@ func (a *arguments) change(item goja.Value) (c Change) {
 	return c
 }
 
-// stored is a change that leaves a document.
+// stored parses a change that writes a document instead of deleting it.
 func (p properties) stored() Change {
 	c := Change{Key: p.key(p.namespace), Data: p.json("data"), ExpiresAt: p.time("expiresAt"), Increment: p.increment()}
 	switch {
@@ -88,7 +89,7 @@ func (p properties) stored() Change {
 	return c
 }
 
-// time is a property that is a Date, or a text that says the same; the zero time if it is missing.
+// time returns a property that is a Date or an RFC 3339 string, or the zero time if it is missing.
 func (p properties) time(name string) (t time.Time) {
 	if p.get(name) != nil && (json.Unmarshal(p.json(name), &t) != nil || t.IsZero()) {
 		p.vm.ThrowType("%s: expected %s to be a Date, or a string such as 2030-12-31T18:00:00Z", p.what, name)
@@ -96,7 +97,7 @@ func (p properties) time(name string) (t time.Time) {
 	return t
 }
 
-// increment is the property increment: whole numbers by their names, nil if it is missing.
+// increment returns the increment property, which maps field names to integers, or nil if it is missing.
 func (p properties) increment() map[string]int64 {
 	if p.get("increment") == nil {
 		return nil

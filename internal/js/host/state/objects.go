@@ -45,10 +45,10 @@ type builder struct {
 
 func (b builder) set(name string, v any) { _ = b.obj.Set(name, v) }
 
-// json sets a property to what a JSON text says.
+// json sets a property to the parsed value of data.
 func (b builder) json(name string, data []byte) { b.set(name, native.ParseJSON(b.vm, data)) }
 
-// meta sets what the store adds. The version is a number of the language below 2^53, as raft's indexes are.
+// meta sets the metadata that the store adds. The version is a Raft index, so it is below 2^53 and fits a Number.
 func (b builder) meta(m resource.Meta) {
 	b.set("createdAt", m.CreatedAt.UTC().Format(time.RFC3339Nano))
 	b.set("updatedAt", m.UpdatedAt.UTC().Format(time.RFC3339Nano))

@@ -1,9 +1,8 @@
-// Package state is the module "dgate/state": documents and collections. Reading
-// takes no goroutine, its promise is settled when it is returned; writing waits
-// until the change is replicated and can be read on this node.
+// Package state implements the module "dgate/state": documents and collections. A read uses no goroutine and returns a
+// settled promise. A write settles once the change is replicated and readable on this node.
 //
-// The package checks what scripts hand in, and turns documents into objects and
-// back. Where documents are, whose they are and what is valid is up to the [Store].
+// The package checks arguments, and converts between documents and objects. Storage, ownership and validation are up to
+// the [Store].
 package state
 
 import (
@@ -16,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// How many documents one call returns.
+// Limits on the number of documents that one call returns.
 const (
 	defaultLimit = 100
 	maxLimit     = 1000
@@ -45,7 +44,7 @@ func Module(store Store) js.Module {
 
 type module struct{ store Store }
 
-// getDocument is getDocument(id, collection, {namespace}): the document, or null.
+// getDocument implements getDocument(id, collection, {namespace}), which resolves to the document or null.
 func (m module) getDocument(a *arguments) goja.Value {
 	key := Key{ID: a.name(0, "id of a document"), Collection: a.name(1, "name of a collection")}
 	key.Namespace = a.options(2).text("namespace", a.namespace)
@@ -61,7 +60,7 @@ func (m module) getDocument(a *arguments) goja.Value {
 	return documentObject(a.vm, doc)
 }
 
-// getDocuments is getDocuments({collection, limit, offset, namespace}): an array.
+// getDocuments implements getDocuments({collection, limit, offset, namespace}), which resolves to an array.
 func (m module) getDocuments(a *arguments) goja.Value {
 	q := a.object(0, "{ collection, limit, offset }")
 	page := Page{
@@ -83,7 +82,7 @@ func (m module) getDocuments(a *arguments) goja.Value {
 	return a.vm.Runtime().NewArray(list...)
 }
 
-// deleteDocument is deleteDocument({id, collection}, {ifVersion}): what it was given.
+// deleteDocument implements deleteDocument({id, collection}, {ifVersion}), which resolves to its first argument.
 func (m module) deleteDocument(a *arguments) goja.Value {
 	o := a.object(0, "{ id, collection }")
 	key, cond := o.key(a.namespace), a.options(1).condition()
@@ -92,7 +91,7 @@ func (m module) deleteDocument(a *arguments) goja.Value {
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
 }
 
-// getCollection is getCollection(name, {namespace}): the collection.
+// getCollection implements getCollection(name, {namespace}), which resolves to the collection.
 func (m module) getCollection(a *arguments) goja.Value {
 	name := a.name(0, "name of a collection")
 	namespace := a.options(1).text("namespace", a.namespace)
@@ -104,7 +103,8 @@ func (m module) getCollection(a *arguments) goja.Value {
 	return collectionObject(a.vm, c)
 }
 
-// addCollection is addCollection({name, schema, type, visibility, tags}): the collection as it is stored.
+// addCollection implements addCollection({name, schema, type, visibility, tags}), which resolves to the stored
+// collection.
 func (m module) addCollection(a *arguments) goja.Value {
 	o := a.object(0, "{ name, schema, visibility }")
 	o.own(a.namespace)
@@ -117,7 +117,7 @@ func (m module) addCollection(a *arguments) goja.Value {
 	}, collectionObject)
 }
 
-// deleteCollection is deleteCollection({name}): what it was given.
+// deleteCollection implements deleteCollection({name}), which resolves to its argument.
 func (m module) deleteCollection(a *arguments) goja.Value {
 	o := a.object(0, "{ name }")
 	o.own(a.namespace)
@@ -127,7 +127,7 @@ func (m module) deleteCollection(a *arguments) goja.Value {
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
 }
 
-// read reads from the store on this goroutine, without counting the time as computing.
+// read reads from the store on this goroutine, without charging the time to the CPU limit.
 func (a *arguments) read(from func(context.Context) error) {
 	ctx := a.vm.Context()
 	var err error
@@ -137,7 +137,7 @@ func (a *arguments) read(from func(context.Context) error) {
 	}
 }
 
-// write changes the store on a goroutine of its own, and is a promise of the result.
+// write runs work on a new goroutine, and returns a promise of the result.
 func write[T any](a *arguments, work func(context.Context) (T, error), convert func(*js.VM, T) goja.Value) goja.Value {
 	return js.Async(a.vm, func(ctx context.Context) (T, error) {
 		v, err := work(ctx)

@@ -7,24 +7,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Store is where documents and collections are. Errors have a code, see package
-// resource. Reading works on what this node has stored and does not wait for others;
-// after a write it shows what was written.
+// Store holds documents and collections. Its errors have a code; see package resource. Reads use this node's local
+// state without waiting for other nodes, and observe earlier writes through this Store.
 type Store interface {
-	// Document reads a document, for a module of the namespace reader; false if there is none. That
-	// the collection does not exist, or is private to another namespace, is an error.
+	// Document reads a document for a module in the namespace reader, and returns false if it does not exist. It is an
+	// error if the collection does not exist or is private to another namespace.
 	Document(ctx context.Context, reader string, key Key) (*resource.Document, bool, error)
 	// Documents reads the documents of a collection, ordered by id.
 	Documents(ctx context.Context, reader string, page Page) ([]*resource.Document, error)
-	// ChangeDocuments makes all of some changes, or none. It returns the documents as they are stored then, with
-	// nil for those that are deleted.
+	// ChangeDocuments applies changes atomically. It returns the stored documents, with nil for deleted ones.
 	ChangeDocuments(ctx context.Context, changes []Change) ([]*resource.Document, error)
-	// DeleteDocument removes a document, if the condition holds. That there is none is no error.
+	// DeleteDocument removes a document if the condition holds. A missing document is not an error.
 	DeleteDocument(ctx context.Context, key Key, cond *Condition) error
-	// Collection reads a collection. That it does not exist, or is private to another namespace, is
-	// an error.
+	// Collection reads a collection. It is an error if it does not exist or is private to another namespace.
 	Collection(ctx context.Context, reader, namespace, name string) (*resource.Collection, error)
-	// PutCollection stores a collection in place of the one of that name.
+	// PutCollection creates or replaces a collection.
 	PutCollection(ctx context.Context, c *resource.Collection) (*resource.Collection, error)
 	// DeleteCollection removes a collection, which must exist and be empty.
 	DeleteCollection(ctx context.Context, namespace, name string) error
@@ -33,24 +30,24 @@ type Store interface {
 // Key names a document.
 type Key struct{ Namespace, Collection, ID string }
 
-// Page is a part of a collection.
+// Page selects a range of a collection's documents.
 type Page struct {
 	Namespace, Collection string
-	// Offset is how many documents to leave out, Limit how many to return at most.
+	// Offset is the number of documents to skip, and Limit the most to return.
 	Offset, Limit int
-	// MaxBytes is how large the data of all of them may be; more is an error.
+	// MaxBytes limits the total size of their data. Exceeding it is an error.
 	MaxBytes int64
 }
 
-// Change is what becomes of a document.
+// Change describes a write to one document.
 type Change struct {
 	Key
-	// Data is JSON, which replaces that of the document.
+	// Data is the document's new JSON data.
 	Data []byte
-	// ExpiresAt is from when on the document does not exist any more; the zero time is never.
+	// ExpiresAt is when the document expires. The zero time means never.
 	ExpiresAt time.Time
-	// Increment adds to numbers of the document instead, by their names. Data is what it begins with, if there
-	// is none.
+	// Increment adds to the named numeric fields instead of replacing the data. Data is then the initial value for a
+	// document that does not exist.
 	Increment map[string]int64
 	// Delete removes the document, which must exist.
 	Delete bool
@@ -58,8 +55,8 @@ type Change struct {
 	If *Condition
 }
 
-// Condition is what must hold for a write.
+// Condition is a precondition for a write.
 type Condition struct {
-	// Version is that of the document as it is stored; 0 is that there is none.
+	// Version is the expected version of the stored document; 0 means that it must not exist.
 	Version uint64
 }

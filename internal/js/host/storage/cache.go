@@ -14,12 +14,11 @@ import (
 const (
 	maxTotal = 64 << 20
 	maxValue = maxTotal / 8
-	overhead = 256 // what an entry takes beside its id and value, about
+	overhead = 256 // approximate size of an entry, excluding its id and value
 )
 
-// Cache keeps JSON texts for some time, of all namespaces together not more than
-// 64 MiB: then what was not used for longest goes first. What has expired takes
-// room until it is looked up or goes for want of room; there is no goroutine.
+// Cache is an LRU cache of JSON values, limited to 64 MiB across all namespaces. It has no goroutine: an expired entry
+// uses space until it is looked up or evicted.
 type Cache struct {
 	mu      sync.Mutex
 	entries *simplelru.LRU[key, entry]
@@ -29,7 +28,7 @@ type Cache struct {
 
 type key struct{ namespace, id string }
 
-// entry is what is kept under a key. The value is not changed any more.
+// entry is a cached value. The value is immutable.
 type entry struct {
 	value   []byte
 	expires time.Time // zero: never
@@ -37,14 +36,14 @@ type entry struct {
 
 func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.value) + overhead }
 
-// New makes an empty cache.
+// New returns an empty cache.
 func New() *Cache {
 	c := new(Cache)
 	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(k key, e entry) { c.size -= k.size(e) }) // fails only for sizes below 1
 	return c
 }
 
-// peek is get that leaves the cache as it is.
+// peek is like get, but does not modify the cache.
 func (c *Cache) peek(k key) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,7 +65,7 @@ func (c *Cache) get(k key) []byte {
 	return e.value
 }
 
-// set keeps a value until the time, or until room is needed if that is zero.
+// set stores a value until expires, or until it is evicted if expires is zero.
 func (c *Cache) set(k key, value []byte, expires time.Time) {
 	e := entry{value, expires}
 	c.mu.Lock()
@@ -78,7 +77,7 @@ func (c *Cache) set(k key, value []byte, expires time.Time) {
 	}
 }
 
-// remove tells whether there was something to remove that has not expired.
+// remove deletes k, and reports whether it had an unexpired value.
 func (c *Cache) remove(k key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

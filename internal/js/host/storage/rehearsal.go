@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// store is what scripts read and write.
+// store is the cache as a script sees it.
 type store interface {
 	get(k key) []byte
 	set(k key, value []byte, expires time.Time)

@@ -1,8 +1,6 @@
-// Package storage is the module "dgate/storage": a cache for what scripts have
-// worked out or fetched. It is one cache per process, shared by all virtual
-// machines and separate for each namespace. It is not replicated, does not outlive
-// the process, and may forget anything at any time: what must last is a document
-// of "dgate/state".
+// Package storage implements the module "dgate/storage": a cache for values that scripts compute or fetch. There is one
+// cache per process, shared by all VMs and partitioned by namespace. It is not replicated or persisted, and may evict
+// any entry at any time. Durable data belongs in "dgate/state".
 package storage
 
 import (
@@ -25,7 +23,7 @@ func (c *Cache) Module() js.Module {
 	}}
 }
 
-// keyOf makes the key of the id that a function was called with.
+// keyOf validates an id argument and returns its cache key.
 func keyOf(vm *js.VM, what string, id goja.Value) key {
 	if !goja.IsString(id) {
 		vm.ThrowType("%s: expected the id of the cached value, a string, got %s", what, native.TypeName(id))
@@ -36,7 +34,7 @@ func keyOf(vm *js.VM, what string, id goja.Value) key {
 	return key{native.Namespace(vm, what), id.String()}
 }
 
-// setCache is setCache(id, value, {ttl}): it keeps a copy of the value, as JSON.
+// setCache implements setCache(id, value, {ttl}), which stores a copy of the value as JSON.
 func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := keyOf(vm, "setCache", call.Argument(0))
 	lives := ttl(vm, call.Argument(2))
@@ -58,7 +56,7 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// ttl reads how long a value is to be kept; less than 0 is for ever.
+// ttl parses the ttl option. A negative result means no expiry.
 func ttl(vm *js.VM, options goja.Value) time.Duration {
 	const forever = -1
 	if native.Missing(options) {
@@ -78,13 +76,13 @@ func ttl(vm *js.VM, options goja.Value) time.Duration {
 		vm.ThrowType("setCache: expected ttl as a number of seconds, got %s", describe(v))
 	case seconds < 0:
 		vm.Throw(&js.RangeError{Message: "TTL cannot be negative"})
-	case seconds > math.MaxInt64/float64(time.Second)/2: // longer than anybody waits
+	case seconds > math.MaxInt64/float64(time.Second)/2: // effectively forever
 		return forever
 	}
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// describe shows a number as it is, and the type of anything else.
+// describe returns a number's value, or the type of anything else, for error messages.
 func describe(v goja.Value) string {
 	if goja.IsNumber(v) {
 		return v.String()
@@ -92,7 +90,7 @@ func describe(v goja.Value) string {
 	return native.TypeName(v)
 }
 
-// getCache is getCache(id): a copy of the value, or null.
+// getCache implements getCache(id), which returns a copy of the value or null.
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := keyOf(vm, "getCache", call.Argument(0))
 	data := c.storeFor(vm, k).get(k)
@@ -102,7 +100,7 @@ func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return native.ParseJSON(vm, data)
 }
 
-// deleteCache is deleteCache(id): whether there was something to remove.
+// deleteCache implements deleteCache(id), which reports whether the entry existed.
 func (c *Cache) deleteCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := keyOf(vm, "deleteCache", call.Argument(0))
 	return vm.Runtime().ToValue(c.storeFor(vm, k).remove(k))

@@ -20,7 +20,7 @@ import (
 //go:embed compress.js
 var compressSource string
 
-// format is a way to compress.
+// format is a compression format.
 type format struct {
 	writer func(io.Writer) io.WriteCloser
 	reader func(*bufio.Reader) (io.Reader, error)
@@ -43,15 +43,15 @@ var formats = map[string]format{
 	},
 	"deflate-raw": {
 		func(w io.Writer) io.WriteCloser {
-			z, _ := flate.NewWriter(w, flate.DefaultCompression) // only a level can be wrong
+			z, _ := flate.NewWriter(w, flate.DefaultCompression) // fails only for an invalid level
 			return z
 		},
 		func(r *bufio.Reader) (io.Reader, error) { return flate.NewReader(r), nil },
 	},
 }
 
-// codec makes the two sides of a CompressionStream or DecompressionStream: what is written goes through
-// a pipe, and waits until the other side is read.
+// codec creates the two sides of a CompressionStream or DecompressionStream. They are joined by a pipe, so a write
+// waits until the other side is read.
 func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	class, name := call.Argument(0).String(), call.Argument(1).String()
 	f, ok := formats[name]
@@ -59,7 +59,7 @@ func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("%s: the format %q is unknown, expected gzip, deflate or deflate-raw", class, name)
 	}
 	r, w := io.Pipe()
-	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) }) // nobody reads any more
+	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) }) // the call has ended
 	var in io.WriteCloser = w
 	var out io.ReadCloser = r
 	if class == "CompressionStream" {
@@ -95,12 +95,12 @@ func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	})
 }
 
-// inflater reads what was compressed from a pipe.
+// inflater decompresses data from a pipe.
 type inflater struct {
 	format format
 	pipe   *io.PipeReader
 	from   *bufio.Reader
-	r      io.Reader // nil until the first byte is wanted
+	r      io.Reader // nil until the first Read
 }
 
 // Read implements io.Reader.
@@ -125,7 +125,7 @@ func (i *inflater) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// fail ends the pipe, so that nobody goes on writing.
+// fail closes the pipe with an error, which stops the writer.
 func (i *inflater) fail(err error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF

@@ -1,8 +1,6 @@
-// Package stream has the streams of the web: ReadableStream, WritableStream,
-// TransformStream and what belongs to them. They are written in JavaScript, which a
-// VM runs when it first needs one; Go code can make streams of its own data, and
-// read those of scripts. There are no byte streams with buffers of their readers
-// (BYOB).
+// Package stream implements web streams: ReadableStream, WritableStream, TransformStream and related classes. They are
+// written in JavaScript and loaded on first use. Go code can wrap readers as streams, and consume the streams of
+// scripts. BYOB readers are not supported.
 package stream
 
 import (
@@ -32,14 +30,14 @@ var writableSource string
 //go:embed transform.js
 var transformSource string
 
-// They are the parts of the package, each of which needs those before it.
+// The scripts of this package. Each depends on those before it.
 var (
 	piping   = native.NewScript("pipeTo", pipeSource, nil)
 	readable = native.NewScript("ReadableStream", readableSource, native.Needs(
 		js.Export{Name: "piping", New: func(vm *js.VM) goja.Value { return piping.Object(vm) }},
 		native.Function("pull", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value { return sourceArg(call).pull(vm) }),
 		native.Function("cancel", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value {
-			_ = sourceArg(call).Close() // all that matters is told by reading
+			_ = sourceArg(call).Close() // Read has reported any relevant error
 			return goja.Undefined()
 		}),
 	))
@@ -54,7 +52,7 @@ var (
 	})
 )
 
-// Globals are the classes.
+// Globals returns the classes.
 func Globals() []js.Global {
 	return slices.Concat(
 		readable.Exports("ReadableStream", "ReadableStreamDefaultReader", "ReadableStreamDefaultController"),
@@ -64,12 +62,12 @@ func Globals() []js.Global {
 	)
 }
 
-// source is the reader of a stream that New has made.
+// source is the underlying source of a stream from New.
 type source struct {
 	native.Opaque
 	io.ReadCloser
 	fail func(*js.VM, error)
-	err  error // that came with the last bytes
+	err  error // returned with the last bytes
 }
 
 func sourceArg(call goja.FunctionCall) *source {
@@ -77,7 +75,7 @@ func sourceArg(call goja.FunctionCall) *source {
 	return s
 }
 
-// chunkSize is how much of a reader makes one chunk at most, in bytes.
+// chunkSize is the maximum size of a chunk, in bytes.
 const chunkSize = 32 << 10
 
 var buffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
@@ -106,19 +104,18 @@ func (s *source) pull(vm *js.VM) goja.Value {
 	})
 }
 
-// end is what comes after the last chunk: undefined, or an error that is thrown.
+// end returns undefined at EOF, or throws the read error.
 func (s *source) end(vm *js.VM) goja.Value {
 	if !errors.Is(s.err, io.EOF) {
 		s.fail(vm, s.err)
 	}
-	_ = s.Close() // all that matters is told by reading
+	_ = s.Close() // Read has reported any relevant error
 	return goja.Undefined()
 }
 
-// New returns a ReadableStream of what r has. r is read when a script wants more,
-// on other goroutines, one at a time; it is closed at its end and when the stream is
-// cancelled, but not when a script just drops it. fail throws an error of r; nil
-// stands for [js.VM.Throw].
+// New returns a ReadableStream that reads from r. Reads happen on demand, on other goroutines, one at a time. r is
+// closed at EOF and when the stream is canceled, but not if a script merely drops the stream. fail throws a read error;
+// if nil, [js.VM.Throw] is used.
 func New(vm *js.VM, r io.ReadCloser, fail func(*js.VM, error)) *goja.Object {
 	if fail == nil {
 		fail = (*js.VM).Throw
@@ -127,21 +124,20 @@ func New(vm *js.VM, r io.ReadCloser, fail func(*js.VM, error)) *goja.Object {
 	return readable.Call(vm, "of", handle).ToObject(vm.Runtime())
 }
 
-// Is tells whether v is a ReadableStream.
+// Is reports whether v is a ReadableStream.
 func Is(vm *js.VM, v goja.Value) bool { return readable.Is(vm, "is", v) }
 
-// Disturbed tells whether a stream has been read from or cancelled.
+// Disturbed reports whether a stream has been read from or canceled.
 func Disturbed(vm *js.VM, stream *goja.Object) bool {
 	return readable.Call(vm, "disturbed", stream).ToBoolean()
 }
 
-// Locked tells whether a stream has a reader.
+// Locked reports whether a stream has a reader.
 func Locked(vm *js.VM, stream *goja.Object) bool {
 	return readable.Call(vm, "locked", stream).ToBoolean()
 }
 
-// Take returns the reader that New was given, if nothing has been read of the stream
-// yet. The stream is locked from then on.
+// Take returns the reader passed to New if the stream is still unread, and locks the stream.
 func Take(vm *js.VM, stream *goja.Object) (io.ReadCloser, bool) {
 	s, ok := native.Data[*source](readable.Call(vm, "take", stream))
 	if !ok {
@@ -150,18 +146,16 @@ func Take(vm *js.VM, stream *goja.Object) (io.ReadCloser, bool) {
 	return s.ReadCloser, true
 }
 
-// Tee returns two streams of what a stream has, which share no buffers. It is locked
-// from then on.
+// Tee locks a stream and returns two branches of it, which share no buffers.
 func Tee(vm *js.VM, stream *goja.Object) (a, b *goja.Object) {
 	rt := vm.Runtime()
 	pair := readable.Call(vm, "tee", stream, rt.ToValue(true)).ToObject(rt)
 	return pair.Get("0").ToObject(rt), pair.Get("1").ToObject(rt)
 }
 
-// Each calls write, on the goroutine of the VM, for every chunk of a stream. The
-// bytes must not be kept. It goes on when the promise that write returns is
-// fulfilled, if it returns one. Each returns a promise of what done returns in the
-// end, and the stream is locked. Chunks that are neither bytes nor text fail.
+// Each locks a stream and calls write for every chunk, on the VM's goroutine. write must not retain the bytes. If it
+// returns a promise, Each waits for it before reading on. Each returns a promise of the result of done. A chunk that is
+// neither a buffer nor a string is an error.
 func Each(vm *js.VM, stream *goja.Object, write func([]byte) goja.Value, done func() goja.Value) goja.Value {
 	return readable.Call(vm, "each", stream,
 		vm.Func("write", 1, func(call goja.FunctionCall) goja.Value {

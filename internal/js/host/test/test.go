@@ -1,5 +1,5 @@
-// Package test is the module "dgate/test", which only the files of tests can import: test, describe, expect and
-// clock. What runs the tests adds the function gateway.
+// Package test implements the module "dgate/test", which only test files can import: test, describe, expect and clock.
+// The test runner supplies the function gateway.
 package test
 
 import (
@@ -17,20 +17,20 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/nodeutil"
 )
 
-// Name is what tests import.
+// Name is the import name of the module.
 const Name = "dgate/test"
 
-// Run is what [Runner] exports: a function that runs the test with that number, or without a number returns the JSON
-// of all [Test]s.
+// Run names the export of [Runner]: a function that runs the test with the given index or, without an argument, returns
+// all [Test]s as JSON.
 const Run = "run"
 
-// Test is one that a file has.
+// Test describes a test in a file.
 type Test struct {
 	Name string `json:"name"`
 	Mode string `json:"mode"` // only, skip or ""
 }
 
-// Refused is the module for servers.
+// Refused returns a placeholder for servers, which rejects imports of the module.
 func Refused() js.Module {
 	return js.Module{Name: Name, Refused: "only tests can import it, which `caddy dgate test` runs"}
 }
@@ -45,10 +45,10 @@ var (
 	expect = native.NewScript("expect", expectSource, native.Needs(append(nodeutil.Comparing(), native.Function("compare", 2, compare))...))
 )
 
-// Runner returns a module for what runs the tests.
+// Runner returns the module that the test runner imports.
 func Runner() js.Module { return js.Module{Name: Name + "/runner", Exports: tests.Exports(Run)} }
 
-// UnderWay is a Set for what a test must wait for: errors that were made where it began.
+// UnderWay exports the Set of operations that a test must await. Each is an Error created where the operation began.
 func UnderWay() js.Export { return tests.Exports("underWay")[0] }
 
 // Module returns the module with the function gateway.
@@ -63,18 +63,18 @@ func Module(gateway func(*js.VM, goja.FunctionCall) goja.Value) js.Module {
 	return js.Module{Name: Name, Exports: exports}
 }
 
-// ranges are in front of later differences.
+// ranges matches the hunk headers of a diff.
 var ranges = regexp.MustCompile(`(?m)^@@ .* @@$`)
 
-// compare is compare(expected, received): the lines in which two texts differ, and some around them.
+// compare implements compare(expected, received), which returns a line diff of two strings, with context.
 func compare(vm *js.VM, call goja.FunctionCall) goja.Value {
 	text := func(v goja.Value) []byte { return []byte(v.String() + "\n") }
 	found := string(diff.Diff("", text(call.Argument(0)), "", text(call.Argument(1))))
-	_, found, _ = strings.Cut(found, "@@\n") // what is for programs
+	_, found, _ = strings.Cut(found, "@@\n") // drop the diff header
 	return vm.Runtime().ToValue("(- expected, + received)\n" + ranges.ReplaceAllString(found, "…"))
 }
 
-// setClock is clock.set(time): a Date, a text or a number that a Date can be made of.
+// setClock implements clock.set(time), which accepts a Date, or a string or number that converts to one.
 func setClock(vm *js.VM, call goja.FunctionCall) goja.Value {
 	date := native.Construct(vm, "Date", call.Argument(0)).ToObject(vm.Runtime())
 	now, ok := date.Export().(time.Time)
@@ -85,7 +85,7 @@ func setClock(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// advanceClock is clock.advance(duration): a number of seconds or the text of a Go duration.
+// advanceClock implements clock.advance(duration), which accepts a number of seconds or a duration string.
 func advanceClock(vm *js.VM, call goja.FunctionCall) goja.Value {
 	by := native.Duration(vm, "clock.advance", call.Argument(0))
 	clock.Set(clock.Now().Add(by))

@@ -67,7 +67,7 @@ var setOperation = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:\\.|[^\\])*\[(?:\\.|[^\\\]]|\[(?:\\.|[^\\\]])*\])*(?:--|&&)`)
 })
 
-// compile is compile(input, base, ignoreCase).
+// compile implements compile(input, base, ignoreCase).
 func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 	options := &spec.Options{IgnoreCase: call.Argument(2).ToBoolean()}
 	var u *spec.URLPattern

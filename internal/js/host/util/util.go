@@ -1,5 +1,5 @@
-// Package util is the module "dgate/util": small helpers over the objects that
-// hooks are given. It reaches nothing that a script could not reach itself.
+// Package util implements the module "dgate/util": small helpers for the objects that hooks receive. It has no access
+// beyond that of a script.
 package util
 
 import (
@@ -18,9 +18,8 @@ func Module() js.Module {
 	}}
 }
 
-// source is readWriteBody(message, change): it reads the body of ctx.upstream() or
-// ctx.request(), gives its text to change, writes what that returns, and is a
-// promise of it.
+// source implements readWriteBody(message, change). It reads the body of ctx.upstream() or ctx.request(), passes it to
+// change as a string, writes the result back, and returns a promise of it.
 const source = `(function (text, check) {
 	return async function readWriteBody(message, change) {
 		check(message, change);

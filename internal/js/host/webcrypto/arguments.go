@@ -14,16 +14,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// hashes are the hash functions by name. Package crypto of the host links them.
+// hashes maps names to hash functions. Package host/crypto links their implementations.
 var hashes = map[string]gocrypto.Hash{
 	"SHA-1": gocrypto.SHA1, "SHA-256": gocrypto.SHA256, "SHA-384": gocrypto.SHA384, "SHA-512": gocrypto.SHA512,
 }
 
-// params are the algorithm that a script asks for: its name, and what else it says.
+// params is an algorithm argument: its name and parameters.
 type params struct {
 	vm   *js.VM
 	what string // the operation, for messages
-	name string // as the script has written it
+	name string // as the script spelled it
 	obj  *goja.Object
 }
 
@@ -49,7 +49,7 @@ func (p params) get(name string) goja.Value {
 	return goja.Undefined()
 }
 
-// scheme is the algorithm by that name.
+// scheme returns the scheme that p names.
 func (p params) scheme() *scheme {
 	for i := range schemes {
 		if strings.EqualFold(schemes[i].name, p.name) {
@@ -68,7 +68,7 @@ func (p params) unsupported(what, name string, known []string) {
 	domexception.Throw(p.vm, "NotSupportedError", "%s: the %s %q is not supported, expected one of %s", p.what, what, name, strings.Join(known, ", "))
 }
 
-// hash is the hash function that is named in the member hash.
+// hash returns the hash function that the hash member names.
 func (p params) hash() string { return hashOf(p.vm, p.what, p.get("hash")) }
 
 func hashOf(vm *js.VM, what string, v goja.Value) string {
@@ -85,7 +85,7 @@ func hashOf(vm *js.VM, what string, v goja.Value) string {
 	return ""
 }
 
-// curve is the elliptic curve that is named in the member namedCurve.
+// curve returns the elliptic curve that the namedCurve member names.
 func (p params) curve() string {
 	name := native.Text(p.get("namedCurve"))
 	if curves[name] == nil {
@@ -94,10 +94,10 @@ func (p params) curve() string {
 	return name
 }
 
-// bytes is a copy of the bytes in a member.
+// bytes returns a copy of a BufferSource member.
 func (p params) bytes(name string) []byte { return bytesOf(p.vm, p.what+": "+name, p.get(name)) }
 
-// integer is a member that is a whole number in a range.
+// integer returns an integer member, and throws if it is out of range.
 func (p params) integer(name string, low, high int) int {
 	v := p.get(name)
 	f := v.ToFloat()
@@ -107,7 +107,7 @@ func (p params) integer(name string, low, high int) int {
 	return int(f)
 }
 
-// bytesOf is a copy of the bytes that a script gave; text is not bytes.
+// bytesOf returns a copy of a BufferSource. It throws for other values, including strings.
 func bytesOf(vm *js.VM, what string, v goja.Value) []byte {
 	b, ok := vm.Bytes(v)
 	if obj, isObject := v.(*goja.Object); !ok || !isObject || obj.ClassName() == "String" {
@@ -116,7 +116,7 @@ func bytesOf(vm *js.VM, what string, v goja.Value) []byte {
 	return bytes.Clone(b)
 }
 
-// strings is an array of strings.
+// stringsOf converts an array of key usages to strings.
 func stringsOf(vm *js.VM, what string, v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
 	if !ok {

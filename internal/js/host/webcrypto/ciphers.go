@@ -18,10 +18,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// transform is what encrypt or decrypt does with data. It does not use the VM.
+// transform encrypts or decrypts data. It does not use the VM.
 type transform func(data []byte) ([]byte, error)
 
-// encryption is how a key encrypts, with the parameters that the script has given.
+// encryption returns the transform that encrypts with k and the parameters p.
 func encryption(p params, k *key) transform {
 	switch k.scheme.name {
 	case "AES-GCM":
@@ -51,7 +51,7 @@ func encryption(p params, k *key) transform {
 	return nil
 }
 
-// decryption is the way back.
+// decryption returns the inverse of encryption.
 func decryption(p params, k *key) transform {
 	switch k.scheme.name {
 	case "AES-GCM":
@@ -85,7 +85,7 @@ func decryption(p params, k *key) transform {
 	return nil
 }
 
-// block is a member that is as long as a block of AES.
+// block returns a member that must be one AES block long.
 func (p params) block(name string) []byte {
 	b := p.bytes(name)
 	if len(b) != aes.BlockSize {
@@ -94,7 +94,7 @@ func (p params) block(name string) []byte {
 	return b
 }
 
-// optional is a member that may be missing.
+// optional returns an optional BufferSource member, or nil.
 func (p params) optional(name string) []byte {
 	if goja.IsUndefined(p.get(name)) {
 		return nil
@@ -109,8 +109,8 @@ func blockOf(p params, k *key) cipher.Block {
 	return c
 }
 
-// ctr is AES-CTR, the same in both directions. length is how many bits of the counter count; Go counts
-// with all of them, so that those must not overflow.
+// ctr returns the AES-CTR transform, which is its own inverse. The length member is the number of counter bits. Go
+// increments the whole block, so those bits must not overflow.
 func ctr(p params, k *key) transform {
 	c, counter, length := blockOf(p, k), p.block("counter"), p.integer("length", 1, 8*aes.BlockSize)
 	limit := new(big.Int).Lsh(big.NewInt(1), uint(length))
@@ -125,7 +125,7 @@ func ctr(p params, k *key) transform {
 	}
 }
 
-// encrypt is encrypt(algorithm, key, data).
+// encrypt implements encrypt(algorithm, key, data).
 func encrypt(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "encrypt", args[0])
 	k := keyArg(p, args[1])
@@ -139,21 +139,21 @@ func encrypt(vm *js.VM, args []goja.Value) job {
 	}}
 }
 
-// decrypt is decrypt(algorithm, key, data).
+// decrypt implements decrypt(algorithm, key, data).
 func decrypt(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "decrypt", args[0])
 	k := keyArg(p, args[1])
 	do, data := decryption(p, k), bytesOf(vm, "decrypt", args[2])
 	return job{slow: k.scheme.slow, size: len(data), do: func() (any, error) {
 		plain, err := do(data)
-		if err != nil { // why is nobody's business: it would help to guess
+		if err != nil { // hide the cause, which could serve as an oracle
 			return nil, domexception.Errorf("OperationError", "decrypt: the data was not encrypted with this key%s, or has changed", k.scheme.with)
 		}
 		return plain, nil
 	}}
 }
 
-// wrapKey is wrapKey(format, key, wrapping key, algorithm).
+// wrapKey implements wrapKey(format, key, wrappingKey, algorithm).
 func wrapKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "wrapKey", args[3])
 	by := keyArg(p, args[2])
@@ -178,7 +178,7 @@ func wrapKey(vm *js.VM, args []goja.Value) job {
 	}}
 }
 
-// unwrapKey is unwrapKey(format, data, unwrapping key, algorithm, algorithm of the key, extractable, usages).
+// unwrapKey implements unwrapKey(format, data, unwrappingKey, algorithm, keyAlgorithm, extractable, usages).
 func unwrapKey(vm *js.VM, args []goja.Value) job {
 	format := formatOf(vm, "unwrapKey", args[0])
 	data := bytesOf(vm, "unwrapKey", args[1])
@@ -195,10 +195,10 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 	return importKey(vm, []goja.Value{args[0], v, args[4], args[5], args[6]})
 }
 
-// wrapStart is what the first block of RFC 3394 begins with.
+// wrapStart is the default initial value of RFC 3394.
 const wrapStart = "\xa6\xa6\xa6\xa6\xa6\xa6\xa6\xa6"
 
-// wrapAES wraps a key as RFC 3394 says.
+// wrapAES implements the AES key wrap of RFC 3394.
 func wrapAES(c cipher.Block, data []byte) ([]byte, error) {
 	if len(data) < 16 || len(data)%8 != 0 {
 		return nil, errors.New("AES-KW wraps keys of 16, 24, 32 and so on bytes")
@@ -216,7 +216,7 @@ func wrapAES(c cipher.Block, data []byte) ([]byte, error) {
 	return out, nil
 }
 
-// unwrapAES is the way back.
+// unwrapAES reverses wrapAES.
 func unwrapAES(c cipher.Block, data []byte) ([]byte, error) {
 	if len(data) < 24 || len(data)%8 != 0 {
 		return nil, errors.New("no wrapped key")

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// maxIterations is how often PBKDF2 may hash. It takes about a third of a second.
+	// maxIterations is the maximum PBKDF2 iteration count, which takes about a third of a second.
 	maxIterations = 1_000_000
-	// maxDerived is how many bytes are derived at a time.
+	// maxDerived is the most bytes that one call derives.
 	maxDerived = 256
 )
 
-// digest is digest(algorithm, data).
+// digest implements digest(algorithm, data).
 func digest(vm *js.VM, args []goja.Value) job {
 	h := hashes[hashOf(vm, "digest", args[0])].New()
 	data := bytesOf(vm, "digest", args[1])
@@ -33,7 +33,7 @@ func digest(vm *js.VM, args []goja.Value) job {
 	}}
 }
 
-// deriveBits is deriveBits(algorithm, key, length in bits).
+// deriveBits implements deriveBits(algorithm, key, length). length is in bits.
 func deriveBits(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "deriveBits", args[0])
 	if native.Missing(args[2]) && strings.EqualFold(p.name, "ECDH") {
@@ -46,7 +46,7 @@ func deriveBits(vm *js.VM, args []goja.Value) job {
 	return derivation(p, keyArg(p, args[1]), int(bits)/8)
 }
 
-// deriveKey is deriveKey(algorithm, key, algorithm of the new key, extractable, usages).
+// deriveKey implements deriveKey(algorithm, baseKey, derivedKeyAlgorithm, extractable, usages).
 func deriveKey(vm *js.VM, args []goja.Value) job {
 	p, to := paramsOf(vm, "deriveKey", args[0]), paramsOf(vm, "deriveKey", args[2])
 	base := keyArg(p, args[1])
@@ -70,7 +70,7 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 	return j
 }
 
-// derivation makes n bytes of a key.
+// derivation returns a job that derives n bytes from k.
 func derivation(p params, k *key, n int) job {
 	if k.scheme.name == "ECDH" {
 		return agreement(p, k, n)
@@ -84,13 +84,13 @@ func derivation(p params, k *key, n int) job {
 			domexception.Throw(p.vm, "OperationError", "%s: %d bytes with %d iterations take too long, expected at most %d iterations", p.what, n, iterations, maxIterations/blocks)
 		}
 		return job{slow: iterations > 100, do: func() (any, error) { return derived(pbkdf2.Key(h.New, string(secret), salt, iterations, n)) }}
-	default: // HKDF: nothing else has keys for this
+	default: // HKDF, the only other scheme with this usage
 		info := p.bytes("info")
 		return job{do: func() (any, error) { return derived(hkdf.Key(h.New, secret, salt, string(info), n)) }}
 	}
 }
 
-// agreement makes n bytes, or all for 0, of a private key and somebody's public one.
+// agreement returns a job that derives n bytes of the ECDH shared secret, or all of it if n is 0.
 func agreement(p params, k *key, n int) job {
 	public := keyOf(p.vm, p.what+": public", p.get("public"))
 	theirs, ok := public.material.(*ecdsa.PublicKey)
@@ -125,7 +125,7 @@ func derived(b []byte, err error) (any, error) {
 	return b, nil
 }
 
-// gcm is the cipher that the algorithm and the key ask for, and what else goes into it.
+// gcm returns the AES-GCM cipher for p and k, with the IV and the additional data.
 func gcm(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
 	iv, additional = p.bytes("iv"), p.optional("additionalData")
 	tag := 128

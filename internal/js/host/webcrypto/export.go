@@ -34,7 +34,7 @@ func exportKey(vm *js.VM, args []goja.Value) job {
 	return done(data, nil)
 }
 
-// marshal writes the binary formats; nil for those that the key does not have.
+// marshal encodes k in a binary format. It returns nil if the format does not apply to the key.
 func (k *key) marshal(format string) ([]byte, error) {
 	kind := k.kind()
 	switch {
@@ -55,7 +55,7 @@ func (k *key) marshal(format string) ([]byte, error) {
 	return nil, nil
 }
 
-// generateKey is generateKey(algorithm, extractable, usages).
+// generateKey implements generateKey(algorithm, extractable, usages).
 func generateKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "generateKey", args[0])
 	k := newKey(p, args[1], args[2])
@@ -81,8 +81,7 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 	return done(nil, domexception.Errorf("NotSupportedError", "generateKey: %s keys cannot be generated here; generate them elsewhere and import them", k.scheme.name))
 }
 
-// length is how many bits a secret key has: that of the block of the hash unless
-// the script says otherwise.
+// length returns the size of a secret key in bits. For HMAC, it defaults to the block size of the hash.
 func (k *key) length(p params) int {
 	if v := p.get("length"); k.hash != "" && goja.IsUndefined(v) {
 		return 8 * hashes[k.hash].New().BlockSize()
@@ -94,7 +93,7 @@ func (k *key) length(p params) int {
 	return n
 }
 
-// pairOf splits what k is for among its private and its public key.
+// pairOf returns a key pair, with the usages of k divided between the private and the public key.
 func pairOf(k *key, private, public any) job {
 	forPrivate, forPublic := []string{"sign"}, []string{"verify"}
 	if k.scheme.sign == nil {

@@ -13,8 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 )
 
-// maxModulus is how many bits an RSA key may have: checking a signature takes time
-// that grows with the square of it.
+// maxModulus is the maximum size of an RSA key in bits. Verification time is quadratic in it.
 const maxModulus = 8192
 
 var formats = []string{"raw", "jwk", "spki", "pkcs8"}
@@ -27,7 +26,7 @@ func formatOf(vm *js.VM, what string, v goja.Value) string {
 	return format
 }
 
-// importKey is importKey(format, data, algorithm, extractable, usages).
+// importKey implements importKey(format, data, algorithm, extractable, usages).
 func importKey(vm *js.VM, args []goja.Value) job {
 	format := formatOf(vm, "importKey", args[0])
 	k := newKey(paramsOf(vm, "importKey", args[2]), args[3], args[4])
@@ -51,7 +50,7 @@ func importKey(vm *js.VM, args []goja.Value) job {
 	return done(k, k.permit("importKey"))
 }
 
-// newKey is a key of an algorithm, without its material.
+// newKey returns a key for the algorithm p, without key material.
 func newKey(p params, extractable, usages goja.Value) *key {
 	k := &key{scheme: p.scheme(), extractable: extractable.ToBoolean(), usages: stringsOf(p.vm, p.what, usages)}
 	if k.scheme.hashed {
@@ -89,7 +88,7 @@ func dataError(format string, args ...any) error {
 	return domexception.Errorf("DataError", "importKey: "+format, args...)
 }
 
-// check tells whether the material is what the scheme wants.
+// check returns an error if the key material does not suit the scheme.
 func (k *key) check() error {
 	switch m := k.material.(type) {
 	case []byte:

@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// jwk is a JSON Web Key, as RFC 7517 and 7518 say.
+// jwk is a JSON Web Key, as defined by RFC 7517 and RFC 7518.
 type jwk struct {
 	Kty    string   `json:"kty"`
 	Crv    string   `json:"crv,omitempty"`
@@ -38,7 +38,7 @@ type jwk struct {
 	Y      b64      `json:"y,omitempty"`
 }
 
-// b64 is bytes, as base64url without padding.
+// b64 is a byte slice that is encoded as unpadded base64url.
 type b64 []byte
 
 // MarshalText implements encoding.TextMarshaler.
@@ -52,7 +52,7 @@ func (b *b64) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// number is the number that b is, nil if it is missing.
+// number returns b as a big-endian integer, or nil if b is nil.
 func (b b64) number() *big.Int {
 	if b == nil {
 		return nil
@@ -60,7 +60,7 @@ func (b b64) number() *big.Int {
 	return new(big.Int).SetBytes(b)
 }
 
-// jwkOf reads a key that a script has as an object.
+// jwkOf converts a JavaScript object to a jwk.
 func jwkOf(vm *js.VM, v goja.Value) (*jwk, error) {
 	if _, ok := v.(*goja.Object); !ok {
 		vm.ThrowType("importKey: expected a JSON Web Key, an object, got %s", native.TypeName(v))
@@ -74,14 +74,14 @@ func jwkOf(vm *js.VM, v goja.Value) (*jwk, error) {
 	return &w, nil
 }
 
-// object is the key for scripts.
+// object converts w to a JavaScript object.
 func (w *jwk) object(vm *js.VM) goja.Value {
 	data, err := json.Marshal(w)
 	vm.Must(err)
 	return native.ParseJSON(vm, data)
 }
 
-// algOf is what alg says of such a key; "" if it has no name.
+// algOf returns the JWK alg value for k, or "" if there is none.
 func algOf(k *key) string {
 	switch {
 	case k.scheme.alg == "RS" && k.hash == "SHA-1":
@@ -98,7 +98,7 @@ func algOf(k *key) string {
 	return ""
 }
 
-// material makes a key of Go's, which is not checked further.
+// material converts w to a Go key, without further validation.
 func (w *jwk) material(k *key) (any, error) {
 	if k.scheme.kty == "" {
 		return nil, dataError("%s keys cannot be imported as a JSON Web Key", k.scheme.name)
@@ -194,7 +194,7 @@ func (w *jwk) ed25519() (any, error) {
 	return private, nil
 }
 
-// toJWK is the opposite of material.
+// toJWK is the inverse of material.
 func toJWK(k *key) (*jwk, error) {
 	w := &jwk{Kty: k.scheme.kty, Crv: k.curve, Alg: algOf(k), KeyOps: k.usages, Ext: &k.extractable}
 	switch m := k.material.(type) {

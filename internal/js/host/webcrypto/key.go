@@ -15,23 +15,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// key is what a CryptoKey stands for.
+// key is the Go state of a CryptoKey.
 type key struct {
 	scheme      *scheme
 	hash        string // for the schemes that bind keys to one
 	curve       string // for ECDSA
-	material    any    // []byte, or the keys of Go's packages
+	material    any    // []byte, or a key type of Go's crypto packages
 	extractable bool
 	usages      []string
 
 	class *keyClass
-	made  map[string]goja.Value // properties that are objects
+	made  map[string]goja.Value // cached object-valued properties
 }
 
-// keyPair is what generateKey makes for signatures.
+// keyPair is a CryptoKeyPair.
 type keyPair struct{ public, private *key }
 
-// kind is the type of a key.
+// kind returns the key's type: "public", "private" or "secret".
 func (k *key) kind() string {
 	switch k.material.(type) {
 	case *rsa.PublicKey, *ecdsa.PublicKey, ed25519.PublicKey:
@@ -42,7 +42,7 @@ func (k *key) kind() string {
 	return "secret"
 }
 
-// permit checks the usages against what the scheme can do with such a key.
+// permit checks that the scheme allows the key's usages for its type.
 func (k *key) permit(what string) error {
 	allowed := k.scheme.usages[k.kind()]
 	for _, u := range k.usages {
@@ -63,8 +63,7 @@ func orNothing(list []string) string {
 	return strings.Join(list, ", ")
 }
 
-// keyArg is the CryptoKey that a script gave, which must be of the algorithm and
-// have the operation among its usages.
+// keyArg returns a CryptoKey argument, and throws unless it matches the algorithm and its usages allow the operation.
 func keyArg(p params, v goja.Value) *key {
 	k := keyOf(p.vm, p.what, v)
 	if s := p.scheme(); s != k.scheme {
@@ -84,7 +83,7 @@ func keyOf(vm *js.VM, what string, v goja.Value) *key {
 	return nil
 }
 
-// keyClass is CryptoKey on one VM.
+// keyClass is the CryptoKey class of one VM.
 type keyClass struct {
 	vm           *js.VM
 	class, proto *goja.Object
@@ -105,7 +104,7 @@ func keyClassOf(vm *js.VM) *keyClass {
 	}).(*keyClass)
 }
 
-// object is the CryptoKey over k, which must not be on another VM.
+// object returns a CryptoKey backed by k, which must not be in use on another VM.
 func (k *key) object(vm *js.VM) *goja.Object {
 	k.class = keyClassOf(vm)
 	obj := vm.Runtime().NewDynamicObject(k)

@@ -17,12 +17,12 @@ type rsaNumbers struct {
 	N       *big.Int
 	E       int
 	D, P, Q *big.Int
-	Dp      *big.Int `asn1:"optional"` // Go takes keys without these three,
-	Dq      *big.Int `asn1:"optional"` // and then needs long to find them
+	Dp      *big.Int `asn1:"optional"` // Go accepts keys without these three,
+	Dq      *big.Int `asn1:"optional"` // but is then slow to compute them
 	Qinv    *big.Int `asn1:"optional"`
 }
 
-// rsaEncryption says in PKCS #8 that a key is one of RSA.
+// rsaEncryption is the OID of RSA keys in PKCS #8.
 const rsaEncryption = "1.2.840.113549.1.1.1"
 
 // parsePKCS8 reads a private key.
@@ -42,8 +42,8 @@ func parsePKCS8(data []byte) (any, error) {
 	return numbers.key()
 }
 
-// key makes the key. How long it takes to check one grows with the cube of the
-// numbers, and nothing can interrupt it, so they are bounded before.
+// key builds the private key. Validation takes time cubic in the size of the numbers and cannot be interrupted, so
+// their size is checked first.
 func (r *rsaNumbers) key() (*rsa.PrivateKey, error) {
 	if r.N.BitLen() > maxModulus {
 		return nil, fmt.Errorf("the RSA key has more than %d bits", maxModulus)

@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 )
 
-// scheme is one algorithm that keys are for.
+// scheme describes a key algorithm.
 type scheme struct {
 	name   string
 	usages map[string][]string // by type of key
@@ -26,11 +26,11 @@ type scheme struct {
 	curved bool                // keys are bound to a curve
 	sized  bool                // keys have a length, in bits
 	kty    string              // in a JSON Web Key
-	alg    string              // of its alg, in front of the size of the hash
+	alg    string              // prefix of its JWK alg, before the hash size
 	sign   func(s signing, data []byte) ([]byte, error)
 	verify func(s signing, signature, data []byte) (bool, error)
 	slow   bool   // whether signing and decrypting take long
-	with   string // what else decrypting needs, for its message
+	with   string // the other inputs of decryption, for the error message
 }
 
 func (s *scheme) aes() bool { return strings.HasPrefix(s.name, "AES-") }
@@ -59,7 +59,7 @@ var schemes = []scheme{
 
 var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}
 
-// signing is how a signature is made or checked.
+// signing holds the parameters for signing or verifying.
 type signing struct {
 	key  *key
 	hash gocrypto.Hash
@@ -86,7 +86,7 @@ func signingOf(p params, k *key) signing {
 	return s
 }
 
-// sign is sign(algorithm, key, data).
+// sign implements sign(algorithm, key, data).
 func sign(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "sign", args[0])
 	k := keyArg(p, args[1])
@@ -100,7 +100,7 @@ func sign(vm *js.VM, args []goja.Value) job {
 	}}
 }
 
-// verify is verify(algorithm, key, signature, data).
+// verify implements verify(algorithm, key, signature, data).
 func verify(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "verify", args[0])
 	k := keyArg(p, args[1])
@@ -141,10 +141,10 @@ func verifyPSS(s signing, signature, data []byte) (bool, error) {
 	return verified(rsa.VerifyPSS(s.key.material.(*rsa.PublicKey), s.hash, s.sum(data), signature, s.pss()))
 }
 
-// pss has the length of the salt, which is not 0: to Go that means any.
+// pss returns the PSS options. The salt length is never 0, which Go interprets as automatic.
 func (s signing) pss() *rsa.PSSOptions { return &rsa.PSSOptions{SaltLength: s.salt, Hash: s.hash} }
 
-// verified tells a wrong signature from a check that has failed.
+// verified distinguishes an invalid signature from other verification errors.
 func verified(err error) (bool, error) {
 	if errors.Is(err, rsa.ErrVerification) {
 		return false, nil
@@ -152,7 +152,7 @@ func verified(err error) (bool, error) {
 	return err == nil, err
 }
 
-// A signature of ECDSA is the two numbers one behind the other, each as long as the curve's order.
+// signECDSA returns r and s concatenated, each padded to the size of the curve's order.
 func signECDSA(s signing, data []byte) ([]byte, error) {
 	k := s.key.material.(*ecdsa.PrivateKey)
 	a, b, err := ecdsa.Sign(rand.Reader, k, s.sum(data))

@@ -1,11 +1,10 @@
-// Package webcrypto is the web's global crypto: random values, and crypto.subtle
-// over Go's own cryptography. It has what checking and making tokens takes: digests,
-// HMAC, RSA and elliptic-curve signatures, encryption with AES and RSA, and the derivation of keys from
-// passwords, secrets and other keys. It makes no RSA keys, which would take a script seconds that no
-// limit counts.
+// Package webcrypto implements the global crypto of the Web Crypto API on Go's crypto packages: random values and
+// crypto.subtle. It covers what signing and verifying tokens requires: digests, HMAC, RSA and elliptic-curve
+// signatures, AES and RSA encryption, and key derivation from passwords, secrets and other keys. It does not generate
+// RSA keys, which would take seconds that no limit accounts for.
 //
-// Promises are settled at once. Only work that takes long, what private RSA keys do and
-// PBKDF2, is done on other goroutines, as many at a time as there are processors.
+// Promises are settled immediately, except for slow operations: RSA private key operations and PBKDF2 run on other
+// goroutines, at most one per processor.
 package webcrypto
 
 import (
@@ -57,7 +56,7 @@ func subtle() []js.Export {
 	}
 }
 
-// maxRandom is how many random bytes one call gives, by the standard.
+// maxRandom is the standard's limit on the bytes of one getRandomValues call.
 const maxRandom = 65536
 
 // randomValues fills a typed array of integers with random bits.
@@ -86,18 +85,18 @@ func holdsIntegers(t reflect.Type) bool {
 	return kind >= reflect.Int8 && kind <= reflect.Uint32
 }
 
-// job is an operation whose arguments have been read. do must not use the VM. Its
-// result is bytes, a bool, a *key, a *keyPair or a *jwk.
+// job is an operation whose arguments have been parsed. do must not use the VM. Its result is a []byte, a bool, a *key,
+// a *keyPair or a *jwk.
 type job struct {
-	slow bool // it is done on another goroutine
-	size int  // how many bytes of data it goes through
+	slow bool // run on another goroutine
+	size int  // bytes of input
 	do   func() (any, error)
 }
 
-// done is a job that is over.
+// done returns a job with a precomputed result.
 func done(result any, err error) job { return job{do: func() (any, error) { return result, err }} }
 
-// operation is a function that returns a promise, always: what prepare throws rejects it.
+// operation exports a function that always returns a promise: an exception in prepare rejects it.
 func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) js.Export {
 	return native.Function(name, arity, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		var j job
@@ -127,10 +126,10 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 	})
 }
 
-// processors bounds how much slow work is done at a time.
+// processors limits the number of concurrent slow jobs.
 var processors = sync.OnceValue(func() chan struct{} { return make(chan struct{}, runtime.GOMAXPROCS(0)) })
 
-// queued waits for its turn and does the work.
+// queued calls do once a processor is free.
 func queued(ctx context.Context, do func() (any, error)) (any, error) {
 	select {
 	case processors() <- struct{}{}:
@@ -141,7 +140,7 @@ func queued(ctx context.Context, do func() (any, error)) (any, error) {
 	}
 }
 
-// result is what a job has come to, as scripts see it.
+// result converts a job's result to a JavaScript value.
 func result(vm *js.VM, v any) goja.Value {
 	switch v := v.(type) {
 	case []byte:

@@ -209,7 +209,7 @@ func (c *conn) read() (message, error) {
 	return message{kind: kind, data: data}, err
 }
 
-// counter counts a message as a body of the call, as far as it is larger than all before it.
+// counter charges a message to the call's body budget, by as much as it exceeds the largest one so far.
 type counter struct {
 	io.Reader
 	c    *conn

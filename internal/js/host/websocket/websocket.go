@@ -32,7 +32,7 @@ func Globals(client *fetch.Client) []js.Global {
 	return native.NewScript("WebSocket", code, native.Needs(needs...)).Exports("WebSocket", "MessageEvent", "CloseEvent", "ErrorEvent")
 }
 
-// connect is connect(url, protocols, headers). It returns the object through which the class uses its connection.
+// connect implements connect(url, protocols, headers). It returns the class's handle to the connection.
 func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value {
 	switch {
 	case vm.Scope() != nil:

@@ -9,21 +9,20 @@ import (
 	"github.com/nlnwa/whatwg-url/url"
 )
 
-// The parser takes time that grows with the square of the length of the authority,
-// and of the number of segments of the path, and nothing interrupts it. Strangers
-// send URLs, so these are bounded.
+// The parser takes time quadratic in the length of the authority and in the number of path segments, and cannot be
+// interrupted. URLs are untrusted input, so these sizes are limited.
 const (
 	maxURL       = 1 << 20 // bytes
 	maxAuthority = 2 << 10 // bytes: credentials, host and port
 	maxSegments  = 2000    // of the path
 )
 
-// parser is the library's, with the one character that the standard has added since.
+// parser is the library's parser, with ^ added to the path percent-encode set, as in the current standard.
 var parser = sync.OnceValue(func() url.Parser {
 	return url.NewParser(url.WithPathPercentEncodeSet(url.PathPercentEncodeSet.Set('^')))
 })
 
-// parseURL parses a URL, which may refer to a base if there is one.
+// parseURL parses a URL, relative to base if hasBase is set.
 func parseURL(text, base string, hasBase bool) (*url.Url, error) {
 	if err := bounded(text); err != nil {
 		return nil, err
@@ -42,15 +41,15 @@ func parseURL(text, base string, hasBase bool) (*url.Url, error) {
 
 var special = map[string]bool{"http": true, "https": true, "ws": true, "wss": true, "ftp": true, "file": true}
 
-// dropped are characters that the parser ignores, wherever they are.
+// dropped removes tabs and newlines, which the parser ignores anywhere in a URL.
 var dropped = strings.NewReplacer("\t", "", "\n", "", "\r", "")
 
-// bounded tells whether a URL is within bounds.
+// bounded returns an error if a URL exceeds the limits.
 func bounded(text string) error {
 	if len(text) > maxURL {
 		return fmt.Errorf("it is longer than %d bytes", maxURL)
 	}
-	if len(text) < maxSegments { // as nearly all are
+	if len(text) < maxSegments { // the common case
 		return nil
 	}
 	text = dropped.Replace(text)
@@ -72,7 +71,7 @@ func bounded(text string) error {
 	return segments(text)
 }
 
-// segments bounds a path.
+// segments returns an error if a path has too many segments.
 func segments(path string) error {
 	if strings.Count(path, "/")+strings.Count(path, `\`) > maxSegments {
 		return fmt.Errorf("its path has more than %d segments", maxSegments)

@@ -11,11 +11,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// params is an object of class URLSearchParams.
+// params is a URLSearchParams instance.
 type params struct {
 	c       *classes
 	list    []param
-	changed func(query string) // tells the URL it belongs to, if any
+	changed func(query string) // updates the associated URL, if any
 }
 
 type param struct{ name, value string }
@@ -42,7 +42,7 @@ func (p *params) Delete(key string) bool { return key != "size" }
 // Keys implements goja.DynamicObject.
 func (p *params) Keys() []string { return nil }
 
-// parse reads a query, as forms are encoded.
+// parse parses a query as application/x-www-form-urlencoded.
 func parse(query string) []param {
 	var list []param
 	for part := range strings.SplitSeq(query, "&") {
@@ -54,7 +54,7 @@ func parse(query string) []param {
 	return list
 }
 
-// escaper makes what Go does of forms what browsers do of them.
+// escaper converts the output of url.QueryEscape to the URL standard's form encoding.
 var escaper = strings.NewReplacer("%2A", "*", "~", "%7E")
 
 func escape(s string) string { return escaper.Replace(url.QueryEscape(s)) }
@@ -95,7 +95,7 @@ func (c *classes) newParams(p *params) *goja.Object {
 	return c.vm.NewInstance(p, proto)
 }
 
-// paramsFrom reads what the constructor takes: text, pairs, or an object.
+// paramsFrom parses the constructor's argument: a string, an iterable of pairs, or a record.
 func (c *classes) paramsFrom(v goja.Value) []param {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -123,7 +123,7 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 	return list
 }
 
-// paramsOf finds the object that a method was called on.
+// paramsOf returns the params that are a method's receiver.
 func (c *classes) paramsOf(this goja.Value) *params {
 	if p, ok := native.Data[*params](this); ok {
 		return p
@@ -132,8 +132,7 @@ func (c *classes) paramsOf(this goja.Value) *params {
 	return nil
 }
 
-// each makes a method that returns an iterator with an item per parameter, as they
-// are now.
+// each returns a method that iterates over a snapshot of the parameters.
 func each(item func(*classes, param) any) native.Method[*classes] {
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		var items []any
@@ -153,8 +152,7 @@ func (p *params) Inspect() goja.Value {
 	return p.c.vm.Runtime().NewArray(pairs...)
 }
 
-// matches makes a test for parameters of a name and, if a second argument says so,
-// a value.
+// matches returns a predicate for parameters with the given name and, if there is a second argument, value.
 func matches(call goja.FunctionCall) func(param) bool {
 	name := call.Argument(0).String()
 	if v := call.Argument(1); !goja.IsUndefined(v) {

@@ -1,6 +1,5 @@
-// Package weburl has the web's classes URL and URLSearchParams, as globals and as
-// the exports of the module "url". Parsing is that of the WHATWG standard, by the
-// library whatwg-url. The functions of Node's url module are not here.
+// Package weburl implements URL and URLSearchParams, as globals and as exports of the module "url". Parsing follows the
+// WHATWG URL standard, using the whatwg-url library. The other functions of Node's url module are not implemented.
 package weburl
 
 import (
@@ -22,13 +21,13 @@ func Globals() []js.Global {
 	}
 }
 
-// Module is the module "url".
+// Module returns the module "url".
 func Module() js.Module { return js.Module{Name: "url", Exports: Globals()} }
 
-// classes are the two classes on one VM.
+// classes holds the URL and URLSearchParams classes of one VM.
 type classes struct {
 	vm          *js.VM
-	url, params *goja.Object // nil until they are named
+	url, params *goja.Object // nil until first used
 }
 
 type classesKey struct{}
@@ -37,7 +36,7 @@ func classesOf(vm *js.VM) *classes {
 	return vm.Value(classesKey{}, func(vm *js.VM) any { return &classes{vm: vm} }).(*classes)
 }
 
-// class makes a class whose objects are what construct returns.
+// class creates a class whose instances are backed by the result of construct.
 func (c *classes) class(name string, properties []string, construct func(goja.ConstructorCall) goja.DynamicObject, methods map[string]native.Method[*classes]) (class, proto *goja.Object) {
 	class = c.vm.Runtime().ToValue(func(call goja.ConstructorCall) *goja.Object {
 		return native.Instance(c.vm, class, call, construct(call), properties)
@@ -96,7 +95,7 @@ func (c *classes) parse(what string, args []goja.Value) (*url.Url, error) {
 	return parseURL(args[0].String(), base.String(), !goja.IsUndefined(base))
 }
 
-// invalid throws what is wrong with a URL.
+// invalid throws the TypeError for an invalid URL.
 func (c *classes) invalid(v goja.Value, err error) {
 	text := v.String()
 	if len(text) > 200 {
@@ -113,7 +112,7 @@ func hrefOf(c *classes, call goja.FunctionCall) goja.Value {
 	return nil
 }
 
-// webURL is an object of class URL.
+// webURL is a URL instance.
 type webURL struct {
 	c      *classes
 	u      *url.Url
@@ -125,7 +124,7 @@ var _ goja.DynamicObject = (*webURL)(nil)
 
 var urlKeys = []string{"href", "origin", "protocol", "username", "password", "host", "hostname", "port", "pathname", "search", "searchParams", "hash"}
 
-// parts are the members of a URL that are text on their own and can be set.
+// parts are the settable string components of a URL.
 var parts = map[string]struct {
 	get func(*url.Url) string
 	set func(*url.Url, string)
@@ -162,8 +161,7 @@ func (w *webURL) Get(key string) goja.Value {
 	return nil
 }
 
-// Set implements goja.DynamicObject. As in browsers, a value that does not fit
-// changes nothing, except that href must be a URL.
+// Set implements goja.DynamicObject. As in browsers, an invalid value is ignored, except that href must be a valid URL.
 func (w *webURL) Set(key string, v goja.Value) bool {
 	if key == "searchParams" || key == "origin" {
 		w.c.vm.ThrowType("URL.%s cannot be set", key)
@@ -187,7 +185,7 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 	return true
 }
 
-// fits tells whether a part stays within bounds.
+// fits reports whether a new component value is within the limits.
 func (w *webURL) fits(key, text string) bool {
 	switch key {
 	case "search", "hash":
@@ -198,7 +196,7 @@ func (w *webURL) fits(key, text string) bool {
 	return len(text) <= maxAuthority
 }
 
-// origin is the scheme, host and port of a URL; "null" where that means nothing.
+// origin returns the serialized origin of a URL, or "null" if it is opaque.
 func origin(u *url.Url) string {
 	switch u.Scheme() {
 	case "http", "https", "ws", "wss", "ftp":

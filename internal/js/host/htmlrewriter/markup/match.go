@@ -7,7 +7,7 @@ import (
 	"golang.org/x/net/html"
 )
 
-// matches is what selectors know about an open element. Bits stand for the steps of all rules, in order.
+// matches is the selector state of an open element. Each bit is one step of a rule, in order.
 type matches struct {
 	own      *big.Int // steps that the element matches
 	within   *big.Int // steps that it or an ancestor matches
@@ -69,7 +69,7 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 	return m
 }
 
-// describe gives the subject the attributes of u. Of duplicates, only the first counts.
+// describe copies the attributes of u to the subject. Among duplicates, only the first counts.
 func (r *Rewriter) describe(u *Unit) {
 	const few = 16
 	node, attributes := &r.subject.node, u.Attributes()
@@ -88,7 +88,7 @@ func (r *Rewriter) describe(u *Unit) {
 	}
 }
 
-// with returns a sorted list that has i, without changing list.
+// with returns the sorted list with i added, without modifying list.
 func with(list []int, i int) []int {
 	at, found := slices.BinarySearch(list, i)
 	if found {

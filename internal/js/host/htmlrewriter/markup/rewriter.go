@@ -1,6 +1,6 @@
-// Package markup rewrites HTML as it streams by. It builds no tree and knows nothing of scripts: the caller writes
-// input, changes the units that its rules ask for, and takes the output. Everything else is copied byte for byte, and
-// neither the units nor the output depend on how the input is split.
+// Package markup is a streaming HTML rewriter. It builds no tree and is independent of the script engine: the caller
+// writes input, modifies the units that its rules select, and takes the output. Everything else is copied byte for
+// byte, and neither the units nor the output depend on how the input is split.
 package markup
 
 import (
@@ -17,7 +17,7 @@ const (
 	chunkSize = 32 << 10 // of output, at which Next pauses
 )
 
-// Rule asks for units of some kinds: of the elements that Selector matches, or of the whole document if it is nil.
+// Rule selects units of the given kinds, in the elements that Selector matches, or in the whole document if it is nil.
 type Rule struct {
 	Selector *Selector
 	Kinds    Kind
@@ -70,7 +70,7 @@ func (r *Rewriter) documentRules(kind Kind) (list []int) {
 	return list
 }
 
-// Hungry reports whether Next needs a Write or Close to go on.
+// Hungry reports whether Next needs a Write or Close to continue.
 func (r *Rewriter) Hungry() bool { return r.hungry }
 
 // Done reports whether all output has been produced.
@@ -115,7 +115,7 @@ func (r *Rewriter) Next() (*Unit, error) {
 			r.commit(u)
 		}
 	}
-	return nil, nil //nolint:nilnil // nil is no unit
+	return nil, nil //nolint:nilnil // nil means no unit
 }
 
 func (r *Rewriter) top() *frame { return &r.stack[len(r.stack)-1] }

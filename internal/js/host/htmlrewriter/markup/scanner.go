@@ -21,7 +21,7 @@ type scanner struct {
 	eof     bool
 	limit   int64  // of a token's size
 	rawTag  string // the element whose raw text comes next, such as script
-	rescans int    // bytes scanned in vain, less the allowance for the input so far
+	rescans int    // bytes rescanned, less the allowance for the input so far
 
 	z   *html.Tokenizer // nil if it must be restarted at pos
 	src window

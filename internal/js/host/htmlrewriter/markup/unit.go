@@ -22,13 +22,13 @@ const (
 	End // of the document
 )
 
-// Content is inserted markup. It is read when the output gets there, so it can be filled in after its insertion.
+// Content is inserted markup. It is read only when it is written out, so it can be filled in after its insertion.
 type Content struct{ HTML string }
 
-// Unit is a part of the document that a rule asks for. It can be changed until the next call of [Rewriter.Next].
+// Unit is a part of the document that a rule selects. It can be changed until the next call of [Rewriter.Next].
 type Unit struct {
 	Kind Kind
-	// Rules are the indexes of the rules that ask for it, in ascending order. The caller must not change them.
+	// Rules are the indexes of the rules that select it, in ascending order. The caller must not change them.
 	Rules []int
 	// Name is that of an element or end tag, in lower case.
 	Name string
@@ -84,7 +84,7 @@ func (u *Unit) Remove() { u.Removed, u.emptied, u.prepend, u.appended = true, tr
 // RemoveAndKeepContent removes the tags of an element.
 func (u *Unit) RemoveAndKeepContent() { u.Removed = true }
 
-// Text returns a text or the text of a comment, as written.
+// Text returns the content of a text or comment unit, as written.
 func (u *Unit) Text() string {
 	s := string(u.raw)
 	if u.Kind != Comment {

@@ -7,26 +7,26 @@ import (
 	"github.com/dop251/goja"
 )
 
-// curtain is the prototype of an object with guarded built-ins, before the one that it had. It has the built-ins
-// that no script has asked for yet. Reflection does not show it: see reveal.
-type curtain struct {
+// lazyBuiltins is inserted into the prototype chain directly above an object with limited built-ins. It holds those
+// that no script has accessed yet. It is hidden from reflection: see reveal.
+type lazyBuiltins struct {
 	vm          *VM
 	owner, self *goja.Object
 	hidden      []hiddenMethod
 }
 
 type hiddenMethod struct {
-	*guard
+	*builtinLimit
 	original func(goja.FunctionCall) goja.Value // nil if goja lacks it
 	arity    int
 }
 
-// hide takes guarded built-ins from an object, until they are asked for.
-func (vm *VM) hide(o *goja.Object, list []guard) error {
-	c := &curtain{vm: vm, owner: o, hidden: make([]hiddenMethod, len(list))}
+// hide removes the listed built-ins from o until they are first accessed.
+func (vm *VM) hide(o *goja.Object, list []builtinLimit) error {
+	c := &lazyBuiltins{vm: vm, owner: o, hidden: make([]hiddenMethod, len(list))}
 	for i := range list {
 		g := &list[i]
-		c.hidden[i].guard = g
+		c.hidden[i].builtinLimit = g
 		if fn, ok := o.Get(g.name).(*goja.Object); ok {
 			c.hidden[i].original, c.hidden[i].arity = native(fn), int(fn.Get("length").ToInteger())
 			if err := o.Delete(g.name); err != nil {
@@ -35,13 +35,13 @@ func (vm *VM) hide(o *goja.Object, list []guard) error {
 		}
 	}
 	c.self = vm.rt.NewDynamicObject(c)
-	vm.curtains = append(vm.curtains, c)
+	vm.lazyBuiltins = append(vm.lazyBuiltins, c)
 	return errors.Join(c.self.SetPrototype(o.Prototype()), o.SetPrototype(c.self))
 }
 
-// Get puts a built-in back to where it was, with its guard. It is also asked for every
-// hole of an array, which makes a built-in that goes through them stop.
-func (c *curtain) Get(name string) goja.Value {
+// Get restores a built-in to its owner, with its limit installed. goja also calls it for every array hole, so its
+// checkpoint makes built-ins that iterate over holes interruptible.
+func (c *lazyBuiltins) Get(name string) goja.Value {
 	c.vm.checkpoint()
 	i := c.index(name)
 	if i < 0 {
@@ -55,21 +55,21 @@ func (c *curtain) Get(name string) goja.Value {
 	return c.owner.Get(name)
 }
 
-func (c *curtain) Has(name string) bool {
+func (c *lazyBuiltins) Has(name string) bool {
 	c.vm.checkpoint()
 	return c.index(name) >= 0
 }
 
-func (c *curtain) index(name string) int {
+func (c *lazyBuiltins) index(name string) int {
 	return slices.IndexFunc(c.hidden, func(m hiddenMethod) bool { return m.name == name })
 }
 
-func (c *curtain) Set(string, goja.Value) bool { return false }
-func (c *curtain) Delete(string) bool          { return true }
-func (c *curtain) Keys() []string              { return nil }
+func (c *lazyBuiltins) Set(string, goja.Value) bool { return false }
+func (c *lazyBuiltins) Delete(string) bool          { return true }
+func (c *lazyBuiltins) Keys() []string              { return nil }
 
-// reveal makes lazy properties of v its own, before reflection looks at them: the one with the key, or all if key is
-// no string. Of the globals it makes only one that is named.
+// reveal installs lazy properties on v before reflection inspects it: the one named by key, or all if key is not a
+// string. On the global object it installs only a named property.
 func (vm *VM) reveal(v, key goja.Value) {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -81,7 +81,7 @@ func (vm *VM) reveal(v, key goja.Value) {
 		}
 		return
 	}
-	for _, c := range vm.curtains {
+	for _, c := range vm.lazyBuiltins {
 		if c.owner != obj {
 			continue
 		}
@@ -94,7 +94,7 @@ func (vm *VM) reveal(v, key goja.Value) {
 	}
 }
 
-// revealOne and revealAll are checks for functions whose arguments are an object and a key, or an object.
+// revealOne and revealAll are checks for functions that take an object and a key, or only an object.
 func (vm *VM) revealOne(_ string, call *goja.FunctionCall) {
 	vm.reveal(call.Argument(0), call.Argument(1))
 }
@@ -104,7 +104,7 @@ func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
 	vm.reveal(call.Argument(0), nil)
 }
 
-// revealOwn guards Object.prototype.hasOwnProperty. It is called too often for limit, which allocates.
+// revealOwn wraps Object.prototype.hasOwnProperty to call reveal. It is too hot for limit, which allocates.
 func (vm *VM) revealOwn(proto *goja.Object) error {
 	original := native(proto.Get("hasOwnProperty"))
 	return vm.method(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {
@@ -113,13 +113,13 @@ func (vm *VM) revealOwn(proto *goja.Object) error {
 	})
 }
 
-// skipCurtain guards a getPrototypeOf.
-func (vm *VM) skipCurtain(o *goja.Object, name string) error {
+// skipLazyBuiltins wraps getPrototypeOf so that it skips a lazyBuiltins object.
+func (vm *VM) skipLazyBuiltins(o *goja.Object, name string) error {
 	original := native(o.Get(name))
 	return vm.method(o, name, 1, func(call goja.FunctionCall) goja.Value {
 		proto := original(call)
 		if obj, ok := proto.(*goja.Object); ok {
-			for _, c := range vm.curtains {
+			for _, c := range vm.lazyBuiltins {
 				if c.self == obj {
 					return obj.Prototype()
 				}

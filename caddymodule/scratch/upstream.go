@@ -17,9 +17,9 @@ import (
 // maxBody is how much of a body is kept, in bytes.
 const maxBody = 256 << 10
 
-// upstream is everybody whom services and scripts ask.
+// upstream is the mock server for all requests from services and scripts.
 type upstream struct {
-	answer string // what it always answers; empty to answer the request, as JSON
+	answer string // the fixed response body; if empty, the request is echoed as JSON
 
 	mu   sync.Mutex
 	seen []string
@@ -43,7 +43,7 @@ func (u *upstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
-		answer, _ = json.MarshalIndent(struct { // texts always can be
+		answer, _ = json.MarshalIndent(struct { // strings always marshal
 			Method  string            `json:"method"`
 			URL     string            `json:"url"`
 			Headers map[string]string `json:"headers"`
@@ -54,7 +54,7 @@ func (u *upstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if json.Valid(answer) {
 		w.Header().Set("Content-Type", "application/json")
 	}
-	_, _ = w.Write(answer) // whoever asks may leave
+	_, _ = w.Write(answer) // the client may have disconnected
 }
 
 func (u *upstream) requests() []string {

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// forbidden has the addresses of all admin endpoints that this process has had. None is taken out:
-// Caddy closes them some time later.
+// forbidden holds the addresses of all admin endpoints that this process has had. None is ever removed, because Caddy
+// closes old endpoints with a delay.
 //
 //nolint:gochecknoglobals // Caddy opens them for the process
 var forbidden endpoints
@@ -24,7 +24,7 @@ func (e *endpoints) add(addrs []netip.AddrPort) {
 	defer e.mu.Unlock()
 	for _, addr := range addrs {
 		if !slices.Contains(e.addrs, addr) {
-			e.addrs = append(slices.Clip(e.addrs), addr) // others read the list
+			e.addrs = append(slices.Clip(e.addrs), addr) // copy, because readers hold the old slice
 		}
 	}
 }
@@ -35,22 +35,22 @@ func (e *endpoints) list() []netip.AddrPort {
 	return e.addrs
 }
 
-// Forbid keeps scripts and services of all nodes from some addresses from now on. It tells whether there
-// is a node.
+// Forbid permanently blocks the scripts and services of all nodes from reaching addrs. It reports whether any node
+// exists.
 func Forbid(addrs []netip.AddrPort) (running bool) {
 	forbidden.add(addrs)
 	nodes.Range(func(_, n any) bool {
 		running = true
-		n.(*Node).guard()
+		n.(*Node).configureFetch()
 		return true
 	})
 	return running
 }
 
-// guard has scripts and services obey the settings of now, and keeps them from admin endpoints.
-func (n *Node) guard() {
-	n.guarding.Lock()
-	defer n.guarding.Unlock()
+// configureFetch applies the current settings to the fetch client, and blocks the admin endpoints.
+func (n *Node) configureFetch() {
+	n.fetchMu.Lock()
+	defer n.fetchMu.Unlock()
 	s := n.settings.Load()
 	n.Fetch.Configure(fetch.Options{Policy: s.Fetch, Forbidden: forbidden.list(), Network: s.Network})
 }

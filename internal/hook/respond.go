@@ -13,10 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// respond answers with the Response that a hook has returned, if it is one. Content
-// that a script makes is pumped before the hook ends, and the header waits for the first
-// piece of it: what fails until then is a failure of the hook, for which there is a better
-// answer. Any other content is left to SendRest.
+// respond sends v if it is a Response. A script-generated body is pumped before the hook ends, and the header waits
+// for its first chunk, so that an earlier error fails the hook and can get a proper error response. Any other body is
+// left to SendRest.
 func (f *frame) respond(v goja.Value) error {
 	s := f.s
 	a, err := fetch.AnswerOf(s.r.Context(), v)
@@ -28,7 +27,7 @@ func (f *frame) respond(v goja.Value) error {
 	}
 	if s.wrote {
 		if a.Body != nil {
-			_ = a.Body.Close() // nobody reads it
+			_ = a.Body.Close() // the body is discarded
 		}
 		return errors.New("the hook returned a response after it had sent one")
 	}
@@ -52,8 +51,8 @@ func (f *frame) respond(v goja.Value) error {
 	return nil
 }
 
-// warnUnused tells the log, once for each VM, that requestHandler has not answered but with a value that is no
-// Response, such as an object that was meant to be sent as JSON.
+// warnUnused logs a warning, once per VM, if requestHandler sent nothing and returned a value that is not a Response,
+// such as an object meant to be sent as JSON.
 func (f *frame) warnUnused(v goja.Value) {
 	answered := f.s.wrote || f.s.status != 0
 	if f.hook != RequestHandler || answered || f.c.unused || goja.IsUndefined(v) || goja.IsNull(v) || f.responseObj != nil && v.SameAs(f.responseObj) {
@@ -63,15 +62,14 @@ func (f *frame) warnUnused(v goja.Value) {
 	f.vm.Logger().Warn("requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)")
 }
 
-// pump waits until content that a script makes has been sent. An error is that of a hook
-// that has not answered; what fails later is for SendRest to tell, as the hook itself has
-// done its work.
+// pump waits until a script-generated body has been sent. It returns an error only if nothing was sent yet; later
+// errors are reported by SendRest, since the hook itself has succeeded.
 func (f *frame) pump(r *js.Run) error {
 	_, err := r.Await(f.pumped)
 	f.pumped = nil
 	switch {
 	case err == nil:
-		f.s.writeHeader(http.StatusOK) // there has been no piece
+		f.s.writeHeader(http.StatusOK) // in case the body was empty
 	case !f.s.wrote:
 		return err
 	default:
@@ -80,13 +78,13 @@ func (f *frame) pump(r *js.Run) error {
 	return nil
 }
 
-// piece sends a piece of content that a script makes.
+// piece writes and flushes one chunk of a script-generated body.
 func (f *frame) piece(data []byte) error {
 	f.s.writeHeader(http.StatusOK)
 	var err error
 	f.vm.Blocking(func() {
 		if _, err = f.s.w.Write(data); err == nil {
-			_ = http.NewResponseController(f.s.w).Flush() // it says whether it is supported
+			_ = http.NewResponseController(f.s.w).Flush() // flushing may be unsupported
 		}
 	})
 	if err == nil && len(data) > 0 {
@@ -98,24 +96,23 @@ func (f *frame) piece(data []byte) error {
 	return err
 }
 
-// SendRest sends the content of a Response that a hook has returned, as far as that
-// needs no script. It is called last, when the VM has been given back, and may take
-// as long as the client and the sender of the content do. With an error the client
-// has got only a part of what it was promised, also where a script was to make it.
+// SendRest sends the body of a returned Response, if that needs no script. It is called last, after the VM has been
+// released, and may block for as long as the client and the body's source take. An error means that the client
+// received a truncated response; this includes script-generated bodies.
 func (s *Scope) SendRest() error {
 	if s.rest == nil {
 		return s.broken
 	}
 	rest := s.rest
 	s.rest = nil
-	defer func() { _ = rest.body.Close() }() // all that matters is told by reading
+	defer func() { _ = rest.body.Close() }() // Read reports the errors that matter
 	var to io.Writer = s.w
 	if rest.size < 0 {
 		to = Flushing{s.w}
 	}
 	n, err := io.Copy(to, rest.body)
 	switch {
-	case errors.Is(err, http.ErrBodyNotAllowed): // an answer that has no body by its status or method
+	case errors.Is(err, http.ErrBodyNotAllowed): // the status or method allows no body
 		return nil
 	case err == nil && n < rest.size && s.r.Method != http.MethodHead:
 		return io.ErrUnexpectedEOF
@@ -123,20 +120,20 @@ func (s *Scope) SendRest() error {
 	return err
 }
 
-// Flushing sends each piece at once: content of unknown length may be a stream of events.
+// Flushing flushes after each write, because a body of unknown length may be an event stream.
 type Flushing struct{ http.ResponseWriter }
 
 // Write implements [io.Writer].
 func (f Flushing) Write(p []byte) (int, error) {
 	n, err := f.ResponseWriter.Write(p)
 	if err == nil {
-		_ = http.NewResponseController(f.ResponseWriter).Flush() // it says whether it is supported
+		_ = http.NewResponseController(f.ResponseWriter).Flush() // flushing may be unsupported
 	}
 	return n, err
 }
 
-// replaceWith puts the Response that a responseModifier has returned in place of the
-// upstream's answer. What a script makes is collected first, within the limit of bodies.
+// replaceWith replaces the upstream response with the Response that a responseModifier returned. A script-generated
+// body is buffered first, up to the body limit.
 func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	var a *fetch.Answer
 	var made bytes.Buffer
@@ -170,7 +167,7 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 		up.keep(h)
 	}
 	for name, values := range a.Header {
-		if name != "Content-Encoding" || up.encoding == nil { // what it would have from the upstream's headers is not so any more
+		if name != "Content-Encoding" || up.encoding == nil { // a value copied from the upstream's headers no longer applies
 			h[name] = values
 		}
 	}
@@ -183,7 +180,7 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	return nil
 }
 
-// setLength says how long a body is, -1 if that is not known.
+// setLength sets Content-Length, or removes it if length is negative (unknown).
 func setLength(h http.Header, length int64) {
 	if length < 0 {
 		delete(h, "Content-Length")
