@@ -8,6 +8,7 @@
 # the one of go.mod; XCADDY_*, GOPROXY, GOOS, GOARCH and the other variables of go and xcaddy pass
 # through. PGO names a profile to optimize for, which takes longer. XCADDY_WITH adds more plugins,
 # separated by spaces, each as `module` or `module=./directory`. XCADDY_OUTPUT builds to another file.
+# XCADDY_MODULE_VERSION is the version that Go records for DGate; a fixed one lets commits share the build cache.
 set -euo pipefail
 
 module=github.com/dgate-io/caddy-dgate
@@ -43,7 +44,7 @@ fi
 
 # A module proxy that knows only published modules refuses to be asked for this one. With a version
 # and a replacement go never asks. (Without the version it does, to find the newest.)
-released=${checkout%%+*}
+released=${XCADDY_MODULE_VERSION:-${checkout%%+*}}
 if [ "$checkout" = dev ]; then
 	released=v0.0.0
 fi
