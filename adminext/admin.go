@@ -15,8 +15,8 @@ import (
 
 func init() { caddy.RegisterModule(new(Admin)) }
 
-// Admin mounts the admin API on Caddy's admin endpoint, under /dgate/. It has no configuration of
-// its own; everything is that of the dgate app.
+// Admin mounts the admin API on Caddy's admin endpoint, under /dgate/. It has no configuration of its own; it uses
+// the dgate app's.
 type Admin struct {
 	handler *Handler
 
@@ -35,11 +35,11 @@ func (a *Admin) Provision(ctx caddy.Context) error {
 	return nil
 }
 
-// Routes implements [caddy.AdminRouter]. One subtree, so that what is not found is answered by us;
-// and the path without the slash, so that it is not redirected.
+// Routes implements [caddy.AdminRouter]. It registers the whole subtree, so that unknown paths get this API's 404,
+// and the path without the slash, to avoid a redirect.
 func (a *Admin) Routes() []caddy.AdminRoute {
 	serve := caddy.AdminHandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		a.once.Do(func() { // only a request leads to the server
+		a.once.Do(func() { // the server is only reachable through a request
 			a.closing = context.Background()
 			if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok {
 				a.closing = drain.Closing(a.closing, server)
@@ -48,15 +48,15 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 		a.handler.serveUntil(a.closing, false, w, r)
 		return nil
 	})
-	return []caddy.AdminRoute{{Pattern: "/dgate", Handler: serve}, {Pattern: "/dgate/", Handler: serve}}
+	return append([]caddy.AdminRoute{{Pattern: "/dgate", Handler: serve}, {Pattern: "/dgate/", Handler: serve}}, upstreamsRoutes()...)
 }
 
-// ErrNoStore is what requests are answered as long as nothing wants the store to be open.
+// ErrNoStore is returned for requests while no dgate app is configured.
 var ErrNoStore = refuse(http.StatusServiceUnavailable, resource.Internal,
 	"no dgate app is configured; put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}")
 
-// appLookup finds the app of the config that runs now. It is looked up for each request, since
-// after a failed reload the module of own belongs to a config that never ran.
+// appLookup returns a function that finds the app of the running config. It is called for each request, because after
+// a failed reload own belongs to a config that never ran.
 func appLookup(own caddy.Context) func() (App, error) {
 	return func() (App, error) {
 		switch active := caddy.ActiveContext(); {

@@ -143,6 +143,10 @@ func (h *Script) Cleanup() error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
+	if upload := request.GuardUpload(w, r); upload != nil {
+		w = upload
+		defer upload.End()
+	}
 	client := request.ClientIP(r)
 	err := h.site.Serve(w, r, client, &request.StateOf(r).Record, func(w http.ResponseWriter, r *http.Request) error {
 		return request.WithStatus(next.ServeHTTP(w, r))

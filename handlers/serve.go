@@ -41,11 +41,19 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		}
 		return h.fallThroughVerified(&route, out, r, next)
 	}
+	if upload := request.GuardUpload(w, r); upload != nil {
+		out.ResponseWriter = upload
+		defer upload.End()
+	}
 	out.Responding = route.rollout.Responding()
 	route.state.State.Watched = h.app.Gateway().Tail.Watched()
 	var err error
 	defer func() { h.record(&route, r, out, err) }()
 	if err = h.run(&route, out, r); err != nil {
+		if out.Status == 0 && request.StatusOf(err) == httpmsg.StatusClientClosed {
+			out.WriteHeader(httpmsg.StatusClientClosed) // for the access log; error routes would work for nobody
+			return nil
+		}
 		out.AddGlobalHeaders()
 		route.state.NoteRejection(err)
 		written := h.writeProblem(&route, out, r, err)
@@ -167,7 +175,8 @@ func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Reques
 
 // record reports a finished request to the metrics, the candidate, the statistics and tail.
 func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, err error) {
-	gw, state, status, took := h.app.Gateway(), route.state, out.FinalStatus(err), time.Since(route.began)
+	gw, state, took := h.app.Gateway(), route.state, time.Since(route.began)
+	status := state.Conclude(out, err, route.Err == nil && route.Match.RunsScripts())
 	if route.Err != nil {
 		gw.CountUnmatched(&route.Match, status, took)
 	} else {
@@ -175,9 +184,9 @@ func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, e
 		route.Match.CountPolicy(state.Policy, status)
 	}
 	if route.rollout != nil {
-		route.rollout.End(status, out.Truncated(), state)
+		route.rollout.End(out.FinalStatus(err), status, state)
 	}
-	failed := (status >= http.StatusBadRequest || state.Fault != nil) && gw.Traffic != nil
+	failed := (state.Result != tail.Success || state.Fault != nil) && gw.Traffic != nil
 	if !failed && !state.State.Watched {
 		return
 	}

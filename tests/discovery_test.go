@@ -251,7 +251,7 @@ func TestServiceFieldsKeepTheFastPath(t *testing.T) {
 		}
 		stacks := g.page(t, "/debug/pprof/goroutine?debug=1")
 		release <- struct{}{}
-		want := "(*fastRequest).attempt"
+		want := "(*fastPath).forward"
 		if name == "s-buffered" {
 			want = "reverseproxy.(*Handler).reverseProxy"
 		}

@@ -230,7 +230,7 @@ func TestProxyChanges(t *testing.T) {
 			t.Fatalf("change %d is not live: %v", i, e.Headers)
 		}
 	}
-	awaitGoroutines(g, "activeHealthChecker", 1)
+	awaitGoroutines(g, "(*checker).run", 1)
 	g.route("slow", "up", "export const requestModifier = () => new Promise((resolve) => setTimeout(resolve, 1000))", nil)
 	slow := takeOff(g, "a request whose upstream is not chosen yet", func(ctx context.Context, begun func(), _ <-chan struct{}) error {
 		begun()
@@ -260,7 +260,7 @@ func TestProxyChanges(t *testing.T) {
 	if err := <-slow.landed; err != nil {
 		t.Error(err)
 	}
-	awaitGoroutines(g, "activeHealthChecker", 1) // the request from before the reload may still be ending
+	awaitGoroutines(g, "(*checker).run", 1) // the request from before the reload may still be ending
 	for _, path := range []string{"route/default/slow", "route/default/up", "service/default/up"} {
 		if answer := g.do(harness.Request{Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/" + path}); answer.Status != http.StatusNoContent {
 			t.Fatal(answer)

@@ -109,7 +109,7 @@ func TestRetryOn(t *testing.T) {
 			}
 		}
 		for i, u := range g.health(name).Upstreams {
-			if kind := strings.TrimPrefix(name, "spare-"); kind != "balanced" && u.Healthy != (i == 3) { // least_conn chooses at random
+			if kind := strings.TrimPrefix(name, "spare-"); kind != "balanced" && u.Healthy != (i != 1) { // least_conn chooses at random; a 429 may concern one client
 				t.Errorf("%+v", u)
 			}
 		}

@@ -176,7 +176,7 @@ func (b *builder) overlay(c *storedCandidate, live *Table) (*Table, error) {
 		}
 		for _, s := range n.Services {
 			if shared, _ := live.Service(name, s.Resource.Name); s != shared {
-				s.UseOverlay(c.overlay)
+				s.BelongTo(c.record.ID, c.overlay)
 			}
 		}
 		t.Namespaces[name] = n

@@ -54,8 +54,16 @@ func (g *Gateway) Service(ctx context.Context, namespace, name string) (base *ur
 	if err != nil {
 		return nil, nil, err
 	}
-	base, to = g.pools.Caller(s)
+	base, to = g.pools.Caller(s, canaryOf(ctx))
 	return base, to, nil
+}
+
+// canaryOf returns the ID of the canary that serves a request, or "".
+func canaryOf(ctx context.Context) string {
+	if cand, ok := ctx.Value(candidateKey{}).(*Candidate); ok {
+		return cand.Record.ID
+	}
+	return ""
 }
 
 // callable finds a service that the gateway itself is to send requests to.

@@ -40,6 +40,9 @@ func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, m Match, client 
 	req := m.UpstreamRequest()
 	req.OwnPath = p.Chain != nil && r.URL.EscapedPath() != m.Routing.Path // a step has changed it
 	req.Attempts, req.Steps, req.Traced = &trace.Attempts, &trace.State, telemetry.Traced(r.Context())
+	if t := g.table.Load(); t.Candidates() != nil {
+		req.Canary = canaryOf(r.Context())
+	}
 	if req.Traced {
 		ctx, span := telemetry.StartSpan(r.Context(), "dgate.route", oteltrace.SpanKindInternal, p.Names.Attributes()...)
 		defer func() { telemetry.EndSpan(span, err) }()

@@ -18,7 +18,7 @@ func (g *Gateway) Health(ctx context.Context, namespace, name string) (upstream.
 	if err != nil {
 		return upstream.Health{}, err
 	}
-	h := g.pools.Health(s)
+	h := s.Health()
 	h.Secrets = s.SecretsProblem(ctx)
 	return h, nil
 }
@@ -31,15 +31,46 @@ func (g *Gateway) Upstreams() iter.Seq2[telemetry.Names, upstream.TargetHealth] 
 				if !s.Watched() {
 					continue
 				}
-				seen := map[[2]string]bool{} // URLs that differ only in their queries share their state
-				for _, up := range g.pools.Health(s).Upstreams {
-					key := [2]string{up.Label, up.Address}
-					if !seen[key] && !yield(telemetry.Names{Namespace: n.Resource.Name, Service: name}, up) {
+				for up := range distinct(s.Health()) {
+					if !yield(telemetry.Names{Namespace: n.Resource.Name, Service: name}, up) {
 						return
 					}
-					seen[key] = true
 				}
 			}
+		}
+	}
+}
+
+// Addresses yields the upstreams of the services that have been used or have a `proxy` object, also those of a canary.
+func (g *Gateway) Addresses() iter.Seq[upstream.TargetHealth] {
+	return func(yield func(upstream.TargetHealth) bool) {
+		seen := map[*upstream.Service]bool{}
+		for n := range g.table.Load().served() {
+			for _, s := range n.Services {
+				if seen[s] || !s.Watched() && s.Resource.Proxy == nil {
+					continue
+				}
+				seen[s] = true
+				for up := range distinct(s.Health()) {
+					if !yield(up) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// distinct yields the upstreams of a service once each. URLs that differ only in their queries share their state.
+func distinct(h upstream.Health) iter.Seq[upstream.TargetHealth] {
+	return func(yield func(upstream.TargetHealth) bool) {
+		seen := map[[2]string]bool{}
+		for _, up := range h.Upstreams {
+			key := [2]string{up.Label, up.Address}
+			if !seen[key] && !yield(up) {
+				return
+			}
+			seen[key] = true
 		}
 	}
 }
@@ -53,7 +84,7 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 			if problem := s.SecretsProblem(ctx); problem != "" {
 				secrets = append(secrets, about+problem)
 			}
-			h := g.pools.Health(s)
+			h := s.Health()
 			if h.Discovery != "" {
 				lookups = append(lookups, fmt.Sprintf("%sdiscovery: %s; %d addresses are in use", about, h.Discovery, len(h.Upstreams)))
 			}
@@ -84,7 +115,7 @@ func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.
 					continue
 				}
 				seen[s] = true
-				for _, problem := range problemsOf(g.pools.Health(s)) {
+				for _, problem := range problemsOf(s.Health()) {
 					if problem.Namespace, problem.Service = n.Resource.Name, s.Resource.Name; !yield(problem) {
 						return
 					}

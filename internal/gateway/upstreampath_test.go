@@ -54,10 +54,11 @@ func namespaceOf(t *testing.T, text string) *Namespace {
 type firstAttempt struct{ url *url.URL }
 
 func (f *firstAttempt) Forward(_ http.ResponseWriter, r *http.Request) error {
-	x := upstream.ExchangeFrom(r.Context())
-	x.Next(r.Context())
-	f.url = x.UpstreamRequest(r.Context(), r).URL
-	return nil
+	_, err := upstream.ExchangeFrom(r.Context()).Replay(r, func(out *http.Request) (*http.Response, error) { //nolint:bodyclose // it has none
+		f.url = out.URL
+		return &http.Response{StatusCode: http.StatusOK}, nil
+	})
+	return err
 }
 
 // upstreamURI returns what the first upstream gets for a GET request, or the status of the error.

@@ -32,12 +32,16 @@ func withoutReplay(req *http.Request) *http.Request {
 	if req.GetBody == nil {
 		return req
 	}
-	_, key := req.Header["Idempotency-Key"]
-	_, xKey := req.Header["X-Idempotency-Key"]
-	if !key && !xKey && !isSafe(req.Method) {
+	if !hasIdempotencyKey(req) && !isSafe(req.Method) {
 		return req
 	}
 	out := *req
 	out.GetBody = nil
 	return &out
+}
+
+func hasIdempotencyKey(req *http.Request) bool {
+	_, key := req.Header["Idempotency-Key"]
+	_, xKey := req.Header["X-Idempotency-Key"]
+	return key || xKey
 }

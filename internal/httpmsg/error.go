@@ -13,6 +13,15 @@ import (
 // StatusClientClosed is the status in the access log if the client left before the response.
 const StatusClientClosed = 499
 
+// ErrStalled is the cause of a request whose upload was cut off. That also cancels the context of an HTTP/1.1 request,
+// although its client still gets the response.
+var ErrStalled = errors.New("the client's upload has stalled")
+
+// ClientLeft reports whether a request has failed with err because its client has left.
+func ClientLeft(ctx context.Context, err error) bool {
+	return ctx.Err() != nil && !errors.Is(err, ErrStalled)
+}
+
 // StatusError is why a request failed, with the status that its client gets.
 type StatusError struct {
 	// Status is the HTTP status.
@@ -28,7 +37,11 @@ type StatusError struct {
 }
 
 func (e *StatusError) Error() string {
-	return fmt.Sprintf("%d %s: %v", e.Status, http.StatusText(e.Status), e.Err)
+	text := http.StatusText(e.Status)
+	if e.Status == StatusClientClosed {
+		text = "Client Closed Request"
+	}
+	return fmt.Sprintf("%d %s: %v", e.Status, text, e.Err)
 }
 
 // Unwrap returns the cause.
@@ -41,7 +54,7 @@ func Errorf(status int, format string, args ...any) *StatusError {
 
 // UpstreamError adds the status to the error of an upstream that was unreachable or did not respond.
 func UpstreamError(ctx context.Context, err error) *StatusError {
-	if ctx.Err() != nil {
+	if ClientLeft(ctx, err) {
 		return &StatusError{Status: StatusClientClosed, Err: err}
 	}
 	if se, ok := errors.AsType[*StatusError](err); ok {

@@ -30,20 +30,9 @@ func Provision(ctx caddy.Context, h *reverseproxy.Handler) error {
 	return err
 }
 
-// ProvisionService provisions the reverse proxy of a service and preserves the health metric of other proxies. The
-// caller passes the returned upstreams to [ReleaseHealth] when the proxy stops.
-func ProvisionService(ctx caddy.Context, h *reverseproxy.Handler) (own []string, _ error) {
-	provisioning.Lock()
-	defer provisioning.Unlock()
-	before := health.read()
-	err := errors.Join(h.Provision(ctx), redact.Proxy(h))
-	var upstreams []string
-	if err == nil {
-		for _, up := range h.Upstreams {
-			upstreams = append(upstreams, up.Dial)
-		}
-	}
-	return health.keep(before, upstreams), err
+// ProvisionService provisions the reverse proxy of a service, and preserves the health metric of other proxies.
+func ProvisionService(ctx caddy.Context, h *reverseproxy.Handler) error {
+	return errors.Join(ProvisionAny(ctx, h), redact.Proxy(h))
 }
 
 // ProvisionAny provisions a handler that may contain reverse proxies, and preserves the health metric of other
@@ -51,7 +40,6 @@ func ProvisionService(ctx caddy.Context, h *reverseproxy.Handler) (own []string,
 func ProvisionAny(ctx caddy.Context, h caddy.Provisioner) error {
 	provisioning.Lock()
 	defer provisioning.Unlock()
-	before := health.read()
-	defer health.keep(before, nil)
+	defer health.restore(health.read())
 	return h.Provision(ctx)
 }

@@ -2,18 +2,20 @@ package caddycompat
 
 import (
 	"errors"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// upstreamHealth maintains the metric caddy_reverse_proxy_upstreams_healthy. Caddy resets it whenever a reverse proxy
-// is provisioned, which leaves a gap until the others report again, and keeps the series of stopped proxies. Services
-// change too often for that.
+const (
+	healthName = "caddy_reverse_proxy_upstreams_healthy"
+	healthHelp = "Health status of reverse proxy upstreams."
+)
+
+// upstreamHealth maintains Caddy's metric of healthy upstreams. Caddy resets it whenever a reverse proxy is provisioned,
+// which leaves a gap until the others report again. Services change too often for that.
 type upstreamHealth struct {
 	gauge    *prometheus.GaugeVec // nil until find succeeds
 	registry *prometheus.Registry // contains only the gauge
-	services map[string]int       // the number of service proxies per upstream, unless another proxy reported it first
 }
 
 // find looks up the gauge in Caddy's registry.
@@ -21,9 +23,7 @@ func (u *upstreamHealth) find(in *prometheus.Registry) {
 	if u.gauge != nil {
 		return
 	}
-	probe := prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "caddy_reverse_proxy_upstreams_healthy", Help: "Health status of reverse proxy upstreams.",
-	}, []string{"upstream"})
+	probe := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: healthName, Help: healthHelp}, []string{"upstream"})
 	err := in.Register(probe)
 	if registered, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {
 		u.gauge, _ = registered.ExistingCollector.(*prometheus.GaugeVec)
@@ -31,7 +31,7 @@ func (u *upstreamHealth) find(in *prometheus.Registry) {
 		in.Unregister(probe)
 	}
 	if u.gauge != nil {
-		u.registry, u.services = prometheus.NewRegistry(), map[string]int{}
+		u.registry = prometheus.NewRegistry()
 		u.registry.MustRegister(u.gauge)
 	}
 }
@@ -51,58 +51,11 @@ func (u *upstreamHealth) read() map[string]float64 {
 	return values
 }
 
-// keep restores the values from before a reverse proxy was provisioned. It returns those of the proxy's upstreams
-// whose series belong to services, and so must be released.
-func (u *upstreamHealth) keep(values map[string]float64, upstreams []string) (own []string) {
-	if u.gauge == nil {
-		return nil
-	}
+// restore puts back the values from before a reverse proxy was provisioned.
+func (u *upstreamHealth) restore(values map[string]float64) {
 	for upstream, value := range values {
 		u.gauge.WithLabelValues(upstream).Set(value)
 	}
-	for _, upstream := range upstreams {
-		if _, ok := values[upstream]; !ok || u.services[upstream] > 0 {
-			u.services[upstream]++
-			own = append(own, upstream)
-		}
-	}
-	return own
-}
-
-// release releases the upstreams that keep returned.
-func (u *upstreamHealth) release(own []string) {
-	for _, upstream := range own {
-		u.services[upstream]--
-	}
-	u.deleteUnused(own)
-}
-
-// deleteUnused deletes the series of upstreams that no service uses.
-func (u *upstreamHealth) deleteUnused(upstreams []string) {
-	for _, upstream := range upstreams {
-		if u.services[upstream] <= 0 {
-			delete(u.services, upstream)
-			u.gauge.DeleteLabelValues(upstream)
-		}
-	}
-}
-
-// lateReportWindow is how long a stopped reverse proxy may still update the metric.
-const lateReportWindow = 10 * time.Second
-
-// ReleaseHealth removes a stopped service proxy's upstreams from the metric.
-func ReleaseHealth(own []string) {
-	if len(own) == 0 {
-		return
-	}
-	provisioning.Lock()
-	defer provisioning.Unlock()
-	health.release(own)
-	time.AfterFunc(lateReportWindow, func() {
-		provisioning.Lock()
-		defer provisioning.Unlock()
-		health.deleteUnused(own)
-	})
 }
 
 // SaveHealth returns a function that restores the upstream health metric, which [Provision] resets.
@@ -113,6 +66,33 @@ func SaveHealth() (restore func()) {
 	return func() {
 		provisioning.Lock()
 		defer provisioning.Unlock()
-		health.keep(before, nil)
+		health.restore(before)
+	}
+}
+
+// HealthCollector adds addresses to Caddy's metric of healthy upstreams, unless a reverse proxy reports them.
+type HealthCollector func() map[string]bool
+
+// Describe implements [prometheus.Collector]. Only a collector that describes nothing can share the name of another's metric.
+func (HealthCollector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements [prometheus.Collector].
+func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
+	own := c()
+	if len(own) == 0 {
+		return
+	}
+	provisioning.Lock()
+	reported, found := health.read(), health.gauge != nil
+	provisioning.Unlock()
+	desc := prometheus.NewDesc(healthName, healthHelp, []string{"upstream"}, nil)
+	for address, healthy := range own {
+		value := 0.0
+		if healthy {
+			value = 1
+		}
+		if _, taken := reported[address]; found && !taken {
+			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, address)
+		}
 	}
 }

@@ -27,16 +27,20 @@ const (
 	maxIdleConns = 1024
 	// connectTimeout applies to services that set none.
 	connectTimeout = 3 * time.Second
+	// pingAfter is how long an HTTP/2 connection may be silent before it is pinged, and how long the reply may take.
+	pingAfter = 15 * time.Second
+	// pingGRPCAfter replaces it for gRPC calls. By default, their servers close a connection, with all its streams, that is
+	// pinged more often than every five minutes. Such connections take new calls only for dnsRefresh instead.
+	pingGRPCAfter = 6 * time.Minute
 )
 
-// transports is the proxy's RoundTripper. It prepares each attempt, sends it through the connection pool for its
-// target, and passes the response to the route's responseModifier.
+// transports sends each attempt through the connection pool for its target.
 type transports struct {
 	ctx        caddy.Context
 	guard      egress.Guard
 	base       json.RawMessage // Caddy JSON of the settings that all pools share, or nil
-	service    *serviceProxy   // nil if all services share these transports
 	dnsRefresh time.Duration
+	pingAfter  time.Duration
 
 	mu    sync.RWMutex
 	byKey map[upstream.TransportKey]*connPool
@@ -54,7 +58,16 @@ func (c *connPool) close() {
 }
 
 func newTransports(ctx caddy.Context, guard egress.Guard) *transports {
-	return &transports{ctx: ctx, guard: guard, dnsRefresh: dnsRefresh, byKey: map[upstream.TransportKey]*connPool{}}
+	return &transports{ctx: ctx, guard: guard, dnsRefresh: dnsRefresh, pingAfter: pingAfter, byKey: map[upstream.TransportKey]*connPool{}}
+}
+
+// Send implements [upstream.Transport].
+func (t *transports) Send(r *http.Request, key upstream.TransportKey, a *http1.Attempt) (*http.Response, error) {
+	pool, err := t.get(key)
+	if err != nil {
+		return nil, err
+	}
+	return pool.Send(r, a)
 }
 
 // get returns the pool for key, and creates it on first use.
@@ -76,9 +89,13 @@ func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 		cancel()
 		return nil, err
 	}
-	t.byKey[key] = rt
+	pings := &http.HTTP2Config{SendPingTimeout: t.pingAfter, PingTimeout: t.pingAfter}
+	if key.GRPC {
+		pings.SendPingTimeout = pingGRPCAfter
+	}
+	t.byKey[key], rt.fallback.Transport.HTTP2 = rt, pings
 	// A replaced certificate's pool would otherwise stay for ever.
-	if (key.Named || key.Certificate != nil) && rt.fallback.MaxConnsPerHost == 0 { // an old and a new pool together could exceed the limit
+	if (key.Named || key.GRPC || key.Certificate != nil) && rt.fallback.MaxConnsPerHost == 0 { // an old and a new pool together could exceed the limit
 		time.AfterFunc(t.dnsRefresh, func() { t.renew(key, rt, cancel) })
 	}
 	return rt, nil

@@ -195,3 +195,29 @@ func TestGuardOfTLS(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+// An HTTP/2 connection that has gone silent is closed, and the next request opens another.
+func TestSilentConnectionIsClosed(t *testing.T) {
+	conns, _, _ := newTestTransports(t, nil)
+	conns.pingAfter = 10 * time.Millisecond
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close() //nolint:errcheck // the test has ended
+	for range 2 {
+		failed := make(chan error)
+		go func() {
+			_, err := get(t.Context(), conns, upstream.TransportKey{HTTP2: true}, "http://"+l.Addr().String())
+			failed <- err
+		}()
+		conn, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = io.Copy(io.Discard, conn)
+		if err := errors.Join(<-failed, conn.Close()); err == nil {
+			t.Error("the request has succeeded")
+		}
+	}
+}

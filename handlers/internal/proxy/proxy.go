@@ -5,13 +5,14 @@ package proxy
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"reflect"
 	"sync"
 
 	"github.com/caddyserver/caddy/v2"
-	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/caddyserver/caddy/v2/modules/caddyevents"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 	"go.uber.org/zap"
 
@@ -22,9 +23,8 @@ import (
 )
 
 // Proxy sends requests to the upstreams of services. Simple requests take the fast path, and the others share one
-// Caddy reverse proxy: the [gateway.Exchange] of each request selects the upstream, decides on retries and rewrites
-// the request. A service with a `proxy` object has its own reverse proxy, whose upstreams, selection policy and health
-// checks also apply on the fast path.
+// Caddy reverse proxy. A service with a `proxy` object has its own reverse proxy, selection policy and connections. On
+// all three paths, the [upstream.Exchange] of the request makes the attempts.
 //
 // Each configuration has one Proxy. After a reload, requests and WebSockets finish on the one that accepted them.
 type Proxy struct {
@@ -32,60 +32,63 @@ type Proxy struct {
 	handler    *reverseproxy.Handler
 	fastPath   *fastPath // nil if it is disabled
 	transports *transports
+	events     *caddyevents.App
+	counter    *caddycompat.RequestCounter // nil if Caddy has changed
 
 	mu       sync.Mutex
 	services map[[sha256.Size]byte]*serviceProxy // for services with a `proxy` object
+	kept     []*upstream.Proxied
 	closed   bool
 }
 
 // New returns a proxy whose background work ends with ctx.
 func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
-	p := &Proxy{ctx: ctx, services: map[[sha256.Size]byte]*serviceProxy{}, transports: newTransports(ctx, guard)}
-	p.handler = &reverseproxy.Handler{
-		Transport:        p.transports,
-		DynamicUpstreams: exchangeUpstream{},
-		LoadBalancing: &reverseproxy.LoadBalancing{
-			SelectionPolicy: selectFirst{},
-			// The exchange limits retries. This value only has to exceed its limit.
-			Retries: resource.MaxURLs + resource.MaxRetries + 1,
-		},
-		StreamBufferSize: 8 << 10, // two for each WebSocket, even if the gateway takes it over and needs none
+	p := &Proxy{
+		ctx: ctx, services: map[[sha256.Size]byte]*serviceProxy{}, transports: newTransports(ctx, guard), fastPath: newFastPath(ctx.Logger()),
+		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10}, // two for each WebSocket, even if the gateway takes it over and needs none
+	}
+	var changed, err error
+	if p.counter, changed = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]()); changed != nil {
+		ctx.Logger().Warn("this version of Caddy has changed: least_conn and random_choose select at random, and weights shift while an upstream is skipped", zap.Error(changed))
 	}
 	if egress.Offline(guard) {
 		defer caddycompat.SaveHealth()()
+	} else {
+		err = ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.passing))
 	}
-	if err := caddycompat.Provision(ctx, p.handler); err != nil {
+	useExchange(p.handler)
+	if err = errors.Join(err, caddycompat.Provision(ctx, p.handler)); err != nil {
 		return nil, fmt.Errorf("reverse proxy: %w", err)
 	}
-	// Without a retry matcher, Caddy retries GET requests after any error.
-	p.handler.LoadBalancing.RetryMatch = caddyhttp.MatcherSets{{matchNone{}}}
-	var err error
-	if p.fastPath, err = newFastPath(ctx, ctx.Logger(), p.transports, reflect.TypeFor[reverseproxy.Host]()); err != nil {
-		return nil, fmt.Errorf("reverse proxy: %w", err)
-	}
-	return p, nil
+	events, err := ctx.App("events") // the reverse proxy has loaded it
+	p.events, _ = events.(*caddyevents.App)
+	return p, err
 }
 
-// Forward implements [gateway.Forwarder].
+// Forward implements [upstream.Forwarder].
 func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
-	service := upstream.ExchangeFrom(r.Context()).Proxied()
-	if service == nil {
-		if p.fastPath.accepts(r) {
-			return p.fastPath.forward(w, r)
-		}
-		return allProxies.serve(p.handler, w, r)
+	if service := upstream.ExchangeFrom(r.Context()).Proxied(); service != nil {
+		return p.with(service, func(s *serviceProxy) error { return s.serve(p.fastPath, w, r) })
 	}
+	c := newCall(p.transports, w, r)
+	if p.fastPath.accepts(r) {
+		return p.fastPath.forward(c)
+	}
+	return c.serveWith(p.handler, r)
+}
+
+// with calls f with the proxy of a service.
+func (p *Proxy) with(service *upstream.Proxied, f func(*serviceProxy) error) (err error) {
 	p.mu.Lock()
 	s := p.services[service.Key]
 	p.mu.Unlock()
-	if s == nil { // the table that routed the request has been replaced
-		var err error
-		if s, err = newServiceProxy(p.ctx, p.transports.guard, service); err != nil {
+	if s == nil { // the table that has the service has been replaced
+		if s, err = p.newServiceProxy(service); err != nil {
 			return fmt.Errorf("%s: %w", service.Service.Key(), err)
 		}
 		defer s.retire()
 	}
-	return s.serve(p.fastPath, w, r)
+	return f(s)
 }
 
 // Close closes idle connections, and each service's proxy after its last request. Active connections stay open unless
@@ -101,7 +104,7 @@ func (p *Proxy) Close() {
 	p.transports.close()
 }
 
-// Keep implements [gateway.Proxies]. It does nothing after Close, which also follows a configuration that failed to
+// Keep implements [upstream.Proxies]. It does nothing after Close, which also follows a configuration that failed to
 // start.
 func (p *Proxy) Keep(services []*upstream.Proxied) {
 	p.mu.Lock()
@@ -113,13 +116,14 @@ func (p *Proxy) Keep(services []*upstream.Proxied) {
 
 // keep creates the missing proxies and retires the unused ones. The caller holds mu.
 func (p *Proxy) keep(services []*upstream.Proxied) {
+	p.kept = services
 	keep := make(map[[sha256.Size]byte]bool, len(services))
 	for _, service := range services {
 		keep[service.Key] = true
 		if p.services[service.Key] != nil {
 			continue
 		}
-		s, err := newServiceProxy(p.ctx, p.transports.guard, service)
+		s, err := p.newServiceProxy(service)
 		if err != nil { // it was validated before it was stored, but perhaps by another version of Caddy
 			p.ctx.Logger().Error("cannot create the proxy of a service", zap.Stringer("service", service.Service.Key()), zap.Error(err))
 			continue
@@ -134,7 +138,7 @@ func (p *Proxy) keep(services []*upstream.Proxied) {
 	}
 }
 
-// Try implements [gateway.Proxies]. It opens no connection.
+// Try implements [upstream.Proxies]. It opens no connection.
 func (p *Proxy) Try(service *upstream.Proxied) error {
 	for _, target := range service.Targets {
 		var base struct {
@@ -150,7 +154,7 @@ func (p *Proxy) Try(service *upstream.Proxied) error {
 			return resource.Invalid("proxy.transport", "", "is invalid: %s", err)
 		}
 	}
-	s, err := newServiceProxy(p.ctx, p.transports.guard, &upstream.Proxied{Service: service.Service})
+	s, err := p.newServiceProxy(&upstream.Proxied{Service: service.Service})
 	if err != nil {
 		return resource.Invalid("proxy", "", "is invalid: %s", err)
 	}
@@ -163,43 +167,28 @@ func (p *Proxy) Try(service *upstream.Proxied) error {
 	return nil
 }
 
-// Health implements [gateway.Proxies].
-func (p *Proxy) Health(service *upstream.Proxied) (upstream.Health, error) {
+// Health returns the state of a service's upstreams.
+func (*Proxy) Health(service *upstream.Proxied) (upstream.Health, error) {
+	return service.Health(), nil
+}
+
+// passing reports for each address of the services with a `proxy` object whether it passes the health checks of all.
+func (p *Proxy) passing() map[string]bool {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := p.services[service.Key]
-	if s == nil {
-		return upstream.Health{}, fmt.Errorf("%s has no proxy", service.Service.Key())
+	services := p.kept
+	p.mu.Unlock()
+	all := map[string]bool{}
+	for _, service := range services {
+		for _, up := range service.Health().Upstreams {
+			if others, seen := all[up.Address]; !service.Canary {
+				all[up.Address] = !up.Ejected && (others || !seen)
+			}
+		}
 	}
-	return s.health(), nil
+	return all
 }
-
-// exchangeUpstream gives Caddy the upstream that the exchange selected for an attempt.
-type exchangeUpstream struct{}
-
-// GetUpstreams implements [reverseproxy.UpstreamSource].
-func (exchangeUpstream) GetUpstreams(r *http.Request) ([]*reverseproxy.Upstream, error) {
-	t := upstream.ExchangeFrom(r.Context()).Next(r.Context())
-	return []*reverseproxy.Upstream{{Dial: t.Dial}}, nil
-}
-
-// selectFirst selects the only upstream in the pool.
-type selectFirst struct{}
-
-// Select implements [reverseproxy.Selector].
-func (selectFirst) Select(pool reverseproxy.UpstreamPool, _ *http.Request, _ http.ResponseWriter) *reverseproxy.Upstream {
-	return pool[0]
-}
-
-type matchNone struct{}
-
-// MatchWithError implements [caddyhttp.RequestMatcherWithError].
-func (matchNone) MatchWithError(*http.Request) (bool, error) { return false, nil }
 
 var (
-	_ upstream.Forwarder                = (*Proxy)(nil)
-	_ upstream.Proxies                  = (*Proxy)(nil)
-	_ reverseproxy.UpstreamSource       = exchangeUpstream{}
-	_ reverseproxy.Selector             = selectFirst{}
-	_ caddyhttp.RequestMatcherWithError = matchNone{}
+	_ upstream.Forwarder = (*Proxy)(nil)
+	_ upstream.Proxies   = (*Proxy)(nil)
 )

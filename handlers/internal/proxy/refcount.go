@@ -1,9 +1,6 @@
 package proxy
 
-import (
-	"context"
-	"sync"
-)
+import "sync"
 
 // refCount counts the requests that use a proxy, so that it can be retired while they run. A retired proxy stops its
 // background work once all requests have a response and so cannot be retried. It closes when the last request ends,
@@ -21,34 +18,26 @@ type refCount struct {
 	open    int // requests that have not ended
 }
 
-// ref is the reference that one request holds.
+// ref is the reference that one request holds. The zero value holds none.
 type ref struct {
 	count     *refCount
 	responded bool
 }
 
-type refKey struct{}
-
 // acquire counts a new request.
-func (c *refCount) acquire() *ref {
+func (c *refCount) acquire() ref {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.waiting++
 	c.open++
-	return &ref{count: c}
+	return ref{count: c}
 }
 
-// markResponded records that the request of ctx has a response and will not be retried.
-func markResponded(ctx context.Context) {
-	if r, ok := ctx.Value(refKey{}).(*ref); ok {
+// markResponded records that the request will not be retried.
+func (r *ref) markResponded() {
+	if r.count != nil && !r.responded {
 		r.count.mu.Lock()
 		defer r.count.mu.Unlock()
-		r.markResponded()
-	}
-}
-
-func (r *ref) markResponded() {
-	if !r.responded {
 		r.responded = true
 		r.count.waiting--
 		r.count.settle()
@@ -57,10 +46,10 @@ func (r *ref) markResponded() {
 
 // release ends the request.
 func (r *ref) release() {
+	r.markResponded()
 	r.count.mu.Lock()
 	defer r.count.mu.Unlock()
 	r.count.open--
-	r.markResponded()
 	r.count.settle()
 }
 

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"context"
 	"strings"
 	"testing"
 )
@@ -38,9 +37,9 @@ func TestRefCount(t *testing.T) {
 			for event := range strings.FieldsSeq(tt.events) {
 				switch id := event[1:]; event[0] {
 				case '+':
-					requests[id] = u.acquire()
+					requests[id] = new(u.acquire())
 				case '!':
-					markResponded(context.WithValue(t.Context(), refKey{}, requests[id]))
+					requests[id].markResponded()
 				case '-':
 					requests[id].release()
 				default:

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/http/httptrace"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -14,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// scripted is a [Proxy] for requests that scripts make, which Caddy has not prepared.
+// scripted is a [Proxy] for the requests of scripts and health checks, which Caddy has not prepared.
 type scripted struct{ *Proxy }
 
 // Scripted returns the forwarder for requests that scripts make.
@@ -37,43 +36,54 @@ func prepare(w http.ResponseWriter, r *http.Request) *http.Request {
 	return r
 }
 
-// Forward implements [gateway.Forwarder].
+// Forward implements [upstream.Forwarder].
 func (s scripted) Forward(w http.ResponseWriter, r *http.Request) error {
 	return s.Proxy.Forward(w, prepare(w, r))
 }
 
-// CanSend implements [gateway.Sender].
+// CanSend implements [upstream.Sender].
 func (s scripted) CanSend(r *http.Request) bool {
 	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && (r.Body == nil || r.Body == http.NoBody) && s.fastPath.supports(r)
 }
 
-// Send implements [gateway.Sender] with the fast path.
+// Send implements [upstream.Sender] with the fast path.
 func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
-	f, x := s.fastPath, upstream.ExchangeFrom(r.Context())
 	r = prepare(nil, r)
 	r.Header, r.Body = UpstreamHeader(r), nil
-	for {
-		host := f.counts.Host(x.Next(r.Context()).Dial, nil, r)
-		f.counts.AddRequests(host, 1)
-		// The exchange uses the trace to learn whether the attempt got a connection.
-		res, err := f.transports.send(httptrace.WithClientTrace(r.Context(), new(httptrace.ClientTrace)), x, r)
-		if err == nil && res.StatusCode == http.StatusSwitchingProtocols {
-			err = errors.Join(errors.New("the upstream switched protocols without being asked"), res.Body.Close())
-		}
-		if err == nil {
-			header := make(http.Header, len(res.Header)+1)
-			header["Via"] = []string{via(res.ProtoMajor, res.ProtoMinor)}
-			copyEndToEnd(header, res.Header)
-			body := &countedBody{ReadCloser: res.Body, done: func() { f.counts.AddRequests(host, -1); done() }}
-			body.stop = context.AfterFunc(r.Context(), body.done)
-			res.Header, res.Body = header, body
-			return res, nil
-		}
-		f.counts.AddRequests(host, -1)
-		if !asksForRetry(err) {
-			return nil, err
-		}
+	res, err := upstream.ExchangeFrom(r.Context()).RoundTrip(r, &upstream.Via{Transport: s.transports})
+	if err != nil {
+		return nil, err
 	}
+	if res.StatusCode == http.StatusSwitchingProtocols {
+		return nil, errors.Join(errors.New("the upstream switched protocols without being asked"), res.Body.Close())
+	}
+	header := make(http.Header, len(res.Header)+1)
+	header["Via"] = []string{via(res.ProtoMajor, res.ProtoMinor)}
+	copyEndToEnd(header, res.Header)
+	res.Header, res.Body = header, &countedBody{ReadCloser: res.Body, done: done, stop: context.AfterFunc(r.Context(), done)}
+	return res, nil
+}
+
+// Probe implements [upstream.Prober].
+func (s scripted) Probe(service *upstream.Proxied, key upstream.TransportKey, r *http.Request) (res *http.Response, err error) {
+	r = r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer()))
+	err = s.with(service, func(own *serviceProxy) error {
+		pool, err := own.transports.get(key)
+		if err == nil {
+			res, err = pool.RoundTrip(r) //nolint:bodyclose // the caller does
+		}
+		return err
+	})
+	return res, err
+}
+
+// Changed implements [upstream.Prober]. It emits the events of Caddy's own active checks.
+func (s scripted) Changed(address string, healthy bool) {
+	name := "unhealthy"
+	if healthy {
+		name = "healthy"
+	}
+	s.events.Emit(s.ctx, name, map[string]any{"host": address})
 }
 
 // countedBody is the body of a request that counts as in flight until the body is closed or its context ends.
@@ -97,4 +107,7 @@ func (b *countedBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-var _ upstream.Sender = scripted{}
+var (
+	_ upstream.Sender = scripted{}
+	_ upstream.Prober = scripted{}
+)

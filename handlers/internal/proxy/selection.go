@@ -10,41 +10,46 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// Select implements [reverseproxy.Selector]. The service's selection policy chooses among the upstreams that the
-// exchange prefers. The pool is in the order of the service's targets.
-func (s *serviceProxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
-	x := upstream.ExchangeFrom(r.Context())
-	if t := x.Unbalanced(r.Context()); t != nil {
-		return &reverseproxy.Upstream{Dial: t.Dial, Host: new(reverseproxy.Host)}
-	}
-	t := x.Select(r.Context(), func(eligible []*upstream.Target) *upstream.Target {
-		var chosen int
-		if x.Scripted() { // health checks and request limits still apply
-			chosen = slices.IndexFunc(eligible, func(t *upstream.Target) bool { return pool[t.Index].Available() })
-		} else {
-			up := s.policy.Select(only(pool, eligible), r, w)
-			chosen = slices.IndexFunc(eligible, func(t *upstream.Target) bool { return pool[t.Index] == up })
-		}
-		if chosen < 0 {
-			return nil
-		}
-		return eligible[chosen]
-	})
-	if t == nil {
-		return nil
-	}
-	return pool[t.Index]
+// selector runs a selection policy of Caddy on the targets of a service.
+type selector struct {
+	policy  reverseproxy.Selector
+	pool    reverseproxy.UpstreamPool   // in the order of the targets; no reverse proxy knows them
+	counter *caddycompat.RequestCounter // nil if Caddy has changed
+	full    *reverseproxy.Upstream      // no policy selects it; nil without counter
 }
 
-// only returns a pool in which no other upstreams than the eligible ones are available. They keep their places, which
-// weights refer to.
-func only(pool reverseproxy.UpstreamPool, eligible []*upstream.Target) reverseproxy.UpstreamPool {
-	if len(eligible) == len(pool) {
-		return pool
+func newSelector(policy reverseproxy.Selector, targets []*upstream.Target, counter *caddycompat.RequestCounter) *selector {
+	s := &selector{policy: policy, counter: counter}
+	for _, t := range targets {
+		s.pool = append(s.pool, &reverseproxy.Upstream{Dial: t.Dial, Host: new(reverseproxy.Host)})
 	}
-	masked := slices.Repeat(reverseproxy.UpstreamPool{caddycompat.Unavailable()}, len(pool))
+	if counter != nil {
+		s.full = &reverseproxy.Upstream{Host: new(reverseproxy.Host), MaxRequests: 1}
+		counter.Set(s.full.Host, 1)
+	}
+	return s
+}
+
+// pick returns the eligible target that the policy selects, or nil. The policy may set a cookie on w.
+func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
+	pool := s.pool
+	if len(eligible) < len(pool) { // the others keep their places, which weights refer to
+		pool = slices.Repeat(reverseproxy.UpstreamPool{s.full}, len(pool))
+		for _, t := range eligible {
+			pool[t.Index] = s.pool[t.Index]
+		}
+		pool = slices.DeleteFunc(pool, func(up *reverseproxy.Upstream) bool { return up == nil })
+	}
+	if s.counter != nil {
+		for _, t := range eligible {
+			s.counter.Set(s.pool[t.Index].Host, t.Requests())
+		}
+	}
+	chosen := s.policy.Select(pool, r, w)
 	for _, t := range eligible {
-		masked[t.Index] = pool[t.Index]
+		if s.pool[t.Index] == chosen {
+			return t
+		}
 	}
-	return slices.DeleteFunc(masked, func(up *reverseproxy.Upstream) bool { return up == nil })
+	return nil
 }

@@ -25,13 +25,13 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 		e.Method, e.Path, query = original.Method, original.URL.Path, original.URL.RawQuery
 	}
 	e.Route, e.Module, e.Service, e.Upstream = s.Route, s.Module, s.CalledService(), s.Upstream()
-	e.Steps, e.Policy, e.Reason, e.Client = s.State.Steps, s.Policy, s.reason(e.Status, err), ClientIP(r)
-	e.Usage = s.PeekExtra().usage()
+	e.Steps, e.Policy, e.Reason, e.Client = s.State.Steps, s.Policy, s.reason(err), ClientIP(r)
+	e.Usage, e.Outcome = s.PeekExtra().usage(), s.Result.String()
 	if s.Fault != nil {
 		e.FailedUpstream = s.Fault.URL
 	}
 	if s.InCanary {
-		e.Canary = s.Canary
+		e.Canary = *s.Canary
 	}
 	if s.State.Consumer != nil {
 		e.Consumer = consumerName(s.State.Consumer)
@@ -44,13 +44,13 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 }
 
 // reason says why a request has failed, or why an upstream has.
-func (s *State) reason(status int, err error) string {
+func (s *State) reason(err error) string {
 	switch {
 	case s.Reason != "":
 		return s.Reason
 	case err != nil:
 		return Reason(err)
-	case s.State.Failure != nil && status >= http.StatusBadRequest: // errorHandler has responded
+	case s.Result == tail.Script && s.State.Failure != nil: // errorHandler has responded, or the response broke off
 		return s.State.Failure.Error()
 	case s.Fault == nil:
 		return ""

@@ -31,6 +31,7 @@ func inherit(r, client *http.Request) {
 	*state = *StateOf(client)
 	state.State, state.fields = state.State.Clone(), state.fields.clone()
 	state.State.Steps, state.OnResult, state.Proxy = slices.Clone(state.State.Steps), nil, nil
+	state.Outcome, state.Attempts.Status = 0, 0
 }
 
 // inheritedPlaceholders looks up the placeholders that handlers have defined, which a replacer cannot list. Some, such

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
 // State records what happened to a request, for placeholders, the access log and tail.
@@ -29,13 +30,14 @@ type State struct {
 	// Realm tells users of the same name apart, where one step accepts several issuers. It is nil otherwise.
 	Realm *string
 
-	Canary   string // the ID of the running canary, or ""
-	InCanary bool   // whether the canary serves this request
+	Canary   *string // the ID of the running canary, or nil
+	InCanary bool    // whether the canary serves this request
 
-	Limited bool     // whether the last rate limit has rejected the request
-	Index   uint16   // of Step in the chain
-	Chain   *Chain   // the one that is running, or nil
-	Counted *Counted // by the rate limits that the request has passed
+	Result  tail.Outcome // of the whole request, once it has ended
+	Limited bool         // whether the last rate limit has rejected the request
+	Index   uint16       // of Step in the chain
+	Chain   *Chain       // the one that is running, or nil
+	Counted *Counted     // by the rate limits that the request has passed
 
 	// Removed is a credential that a step has taken out of the request, for later steps that look in the same places.
 	Removed *RemovedCredential
@@ -179,6 +181,9 @@ func (s *State) MarshalLogObject(enc zapcore.ObjectEncoder) error {
 	logUsage(enc, s.PeekExtra().usage())
 	if s.Reason != "" { // not a placeholder: it can say more than a client may know
 		enc.AddString("reason", s.Reason)
+	}
+	if s.Result > tail.Success {
+		enc.AddString("outcome", s.Result.String())
 	}
 	return nil
 }

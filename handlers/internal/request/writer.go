@@ -68,15 +68,6 @@ func (w *Writer) FinalStatus(err error) int {
 	return http.StatusInternalServerError // the handler is panicking
 }
 
-// Truncated reports whether the response broke off after its header.
-// A client that leaves a stream, which has no length, ends it in the normal way.
-func (w *Writer) Truncated() bool {
-	if w.Complete || w.Status == 0 || w.Status >= http.StatusBadRequest {
-		return false
-	}
-	return w.Header().Get("Content-Length") != "" || w.Request.Context().Err() == nil
-}
-
 var _ io.ReaderFrom = (*Writer)(nil)
 
 // AddGlobalHeaders sets the global headers for an error response, which Caddy writes.

@@ -186,15 +186,31 @@ type replayProxy struct {
 	baseline  *outcome // of the live table; nil in its own replay
 }
 
-// Forward implements [gateway.Forwarder].
+// Forward implements [upstream.Forwarder].
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	x := upstream.ExchangeFrom(r.Context())
-	x.FromFirst()
 	p.outcome.upstream = strings.Join(x.Upstreams(), ", ")
 	attempt := r.WithContext(r.Context())
-	x.Next(r.Context())
 	attempt.Header = proxy.UpstreamHeader(r)
-	out := x.UpstreamRequest(r.Context(), attempt)
+	res, err := x.Replay(attempt, func(out *http.Request) (*http.Response, error) { //nolint:bodyclose // it is in memory
+		res, err := p.respond(x, out)
+		if res == nil && err == nil {
+			p.outcome.stopped, p.outcome.response = true, newResponseRecorder(w.Header()).parts()
+			return nil, errStopped
+		}
+		return res, err
+	})
+	if err != nil {
+		return err
+	}
+	if body, raw := res.Body.(*replayBody); raw && !body.complete {
+		res.Body = http.NoBody // no hook replaced it, so it is the same in both runs
+	}
+	return proxy.WriteResponse(w, res)
+}
+
+// respond notes the upstream request, and returns the recorded result. Both results are nil if that does not apply to it.
+func (p *replayProxy) respond(x *upstream.Exchange, out *http.Request) (*http.Response, error) {
 	p.outcome.sent, p.outcome.form = sentParts(out), formOf(out)
 	settings, err := x.Settings()
 	if err != nil {
@@ -203,29 +219,15 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	for name, value := range settings {
 		p.outcome.sent["service "+name] = value
 	}
-	stop := func() error {
-		p.outcome.stopped, p.outcome.response = true, newResponseRecorder(w.Header()).parts()
-		_, err := x.EndAttempt(out, nil, errStopped, false)
-		return err
-	}
 	if p.baseline != nil && (p.baseline.upstream != p.outcome.upstream || !maps.Equal(p.baseline.sent, p.outcome.sent)) {
-		return stop()
+		return nil, nil
 	}
-	res, failure := p.recording.replayResponse(p.run, out) //nolint:bodyclose // the body is in memory
-	if res == nil && failure == nil {
-		return stop()
-	}
+	res, failure := p.recording.replayResponse(p.run, out)
 	if p.baseline != nil && res != nil && !p.baseline.form.satisfies(res, p.outcome.form) {
 		p.run.Undecided("a changed module reads responses, and this one has no body, is partial, or has an unsupported encoding")
-		return stop()
+		return nil, nil
 	}
-	if _, err := x.EndAttempt(out, res, failure, false); err != nil {
-		return err
-	}
-	if body, raw := res.Body.(*replayBody); raw && !body.complete {
-		res.Body = http.NoBody // no hook replaced it, so it is the same in both runs
-	}
-	return proxy.WriteResponse(w, res)
+	return res, failure
 }
 
 var _ upstream.Forwarder = (*replayProxy)(nil)

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
@@ -48,7 +49,7 @@ func Begin(env Env, cand *gateway.Candidate, namespace string, r *http.Request, 
 	var next MatchResult
 	next.Match, next.Err = env.Gateway.MatchCandidate(cand, namespace, r)
 	if cand.Record.Mode == candidate.Canary {
-		state.Canary = cand.Record.ID
+		state.Canary = &cand.Record.ID
 	}
 	rerouted := !gateway.SameMatch(live.Match, live.Err, next.Match, next.Err)
 	if !rerouted && !cand.MayReach(live.Match) {
@@ -122,9 +123,9 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 	}
 }
 
-// End counts the result for a canary, or queues the replay for a rehearsal. truncated is as
-// [request.Writer.Truncated] says.
-func (req *Request) End(status int, truncated bool, state *request.State) {
+// End counts the outcome for a canary, or queues the replay for a rehearsal. The client has got the status sent, and the
+// request counts as status.
+func (req *Request) End(sent, status int, state *request.State) {
 	tally := req.candidate.Tally
 	if !tally.Close(&req.open) {
 		return
@@ -134,15 +135,21 @@ func (req *Request) End(status int, truncated bool, state *request.State) {
 		tally.Untouched()
 	case req.candidate.Record.Mode == candidate.Canary:
 		tally.Touched()
-		tally.Served(req.open.InCanary, status, status >= http.StatusInternalServerError || status == httpmsg.StatusClientClosed || truncated || state.State.Failure != nil)
+		tally.Served(req.open.InCanary, status, failed(state.Result, status))
 	case req.upgrade:
 		req.countUpgrade()
-	case req.rehearse(status, state):
+	case req.rehearse(sent, state):
 		return // the replay ends it
 	default:
 		tally.Skipped()
 	}
 	tally.End()
+}
+
+// failed reports whether a request counts against its group in a canary. A client that gives up does, because a
+// change may have made it wait.
+func failed(outcome tail.Outcome, status int) bool {
+	return outcome == tail.Upstream || outcome == tail.Script || status >= http.StatusInternalServerError || status == httpmsg.StatusClientClosed
 }
 
 // rehearse queues the replay, and reports whether it has.

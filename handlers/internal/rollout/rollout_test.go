@@ -35,7 +35,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	late := &Request{env: env, candidate: &gateway.Candidate{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()}}
 	late.rerouted, late.recording = true, new(recording)
 	late.candidate.Tally.Open(&late.open)
-	late.End(http.StatusOK, false, new(request.State))
+	late.End(http.StatusOK, http.StatusOK, new(request.State))
 	if c := late.candidate.Tally.Counts(); c.Skipped != 1 || !late.candidate.Tally.Idle() || len(queue.states) > 0 {
 		t.Errorf("a late request restarted the rehearsal: %+v", c)
 	}

@@ -49,7 +49,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		k.user = userOf(r, state)
 	}
 	if state.InCanary {
-		k.canary = state.Canary
+		k.canary = *state.Canary
 	}
 	if r.TLS != nil {
 		k.scheme = "https"

@@ -57,7 +57,7 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, asked cacheKe
 		p.Host, p.Path, p.ClientPath = asked.host, asked.path, asked.clientPath
 	}
 	stores := []*cacheStore{c.store}
-	if request.StateOf(r).Canary != "" { // its route may have a cache with other options
+	if request.StateOf(r).Canary != nil { // its route may have a cache with other options
 		p.Cache, stores = "", c.stores.all()
 	}
 	n := 0

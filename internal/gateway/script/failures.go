@@ -43,9 +43,14 @@ func (s *Runner) failed(err error) {
 	broken := errors.Is(err, hook.ErrRequestBody) || errors.Is(err, hook.ErrUpstreamBody)
 	if s.r.Context().Err() == nil && !tooLarge && !broken {
 		s.failures = append(s.failures, failure{s.hook, err})
-		if s.state != nil && s.state.Failure == nil {
-			s.state.Failure = err
-		}
+		s.noteFailure(err)
+	}
+}
+
+// noteFailure makes err the failure of the request, unless that has one.
+func (s *Runner) noteFailure(err error) {
+	if s.state != nil && s.state.Failure == nil {
+		s.state.Failure = err
 	}
 }
 

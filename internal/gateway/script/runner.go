@@ -12,7 +12,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -75,7 +74,7 @@ func (s *Runner) Rescue(cause error) error {
 		return nil
 	}
 	s.forget()
-	if !s.prog.Has(hook.ErrorHandler) || status.Status == httpmsg.StatusClientClosed || status.Status == http.StatusNotImplemented {
+	if !s.prog.Has(hook.ErrorHandler) || s.r.Context().Err() != nil || status.Status == http.StatusNotImplemented {
 		status.Logged = s.report(zapcore.ErrorLevel, hookFailed)
 		return status
 	}
@@ -186,6 +185,7 @@ func (s *Runner) Finish() {
 	s.release()
 	if err := s.scope.SendRest(); err != nil && s.r.Context().Err() == nil {
 		s.logBroken(err)
+		s.noteFailure(err)
 		panic(http.ErrAbortHandler)
 	}
 }

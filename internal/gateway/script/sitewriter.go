@@ -134,7 +134,7 @@ func (s *siteWriter) WriteHeader(status int) {
 	case s.state != untouched:
 	case status >= 100 && status <= 199 && status != http.StatusSwitchingProtocols:
 		s.w.WriteHeader(status) // informational: the final response follows
-	case !s.modifies, s.upgrades(status):
+	case !s.modifies, s.upgrades(status), status == httpmsg.StatusClientClosed && s.runner.r.Context().Err() != nil:
 		s.state = passing
 		s.runner.release() // the rest can take long
 		s.w.WriteHeader(status)

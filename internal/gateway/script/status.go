@@ -14,10 +14,11 @@ import (
 
 // hookFailure adds the status to the error of a hook.
 func hookFailure(ctx context.Context, err error) *httpmsg.StatusError {
-	if ctx.Err() != nil {
+	se, ok := errors.AsType[*httpmsg.StatusError](err)
+	if httpmsg.ClientLeft(ctx, err) && (!ok || se.Status != httpmsg.StatusClientClosed) {
 		return &httpmsg.StatusError{Status: httpmsg.StatusClientClosed, Err: err}
 	}
-	if se, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+	if ok {
 		return se
 	}
 	code := resource.CodeOf(err)

@@ -20,8 +20,11 @@ type Event struct {
 	Method string `json:"method,omitempty"`
 	Host   string `json:"host,omitempty"`
 	Path   string `json:"path,omitempty"`
-	// Status of the answer; 499 if the client has left before.
+	// Status is that of the response, unless the request has failed in a way that this does not show: 499 if the client
+	// has left, 502 if the body broke off, or the equivalent of a gRPC status.
 	Status int `json:"status,omitempty"`
+	// Outcome is the name of an [Outcome]. Nodes of releases without outcomes leave it empty.
+	Outcome string `json:"outcome,omitempty"`
 	// Took is how long the answer took, until its end.
 	Took time.Duration `json:"took,omitempty"`
 	// Steps are what the request went through, in the order of their ends.

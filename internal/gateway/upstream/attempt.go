@@ -2,257 +2,134 @@ package upstream
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/http/httptrace"
-	"sync/atomic"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	oteltrace "go.opentelemetry.io/otel/trace"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/http1"
 )
 
 // attempt is the state of an exchange's current or last attempt.
 type attempt struct {
-	target    *Target
-	began     time.Time
-	ctx       context.Context
-	cancel    context.CancelCauseFunc
-	span      oteltrace.Span
-	conn      net.Conn // nil if it is not known
-	content   *content // the request body, if its length is unknown
-	timer     *watchdog
-	timeout   error          // the error for when timer fires
-	counted   *passiveHealth // counts the attempt as in flight
-	probe     *passiveHealth // the skipped upstream that the attempt probes
-	connected bool           // the upstream may have received something
-	stalled   bool           // timer fired while the client was to send more
+	http1.Attempt
+	target   *Target
+	tracker  *tracker // nil if the target is not tracked
+	reserved bool     // tracker counts the attempt as in flight
+	probe    bool     // it is the probe of tracker
+	pending  bool     // it has been sent, and has no verdict yet
+	began    time.Time
+	waited   time.Duration // for the response header, after the last part of the upload
+	watchdog *watchdog
+
+	requests, fails int    // of tracker, before the attempt
+	served          uint64 // likewise
 }
 
-// Attempts records the attempts of one request, which can go to several services.
-type Attempts struct {
-	// Fault is the last failure, or nil. Another upstream may have served the request after it.
-	Fault *Fault
-	// OnResult, unless it is nil, gets each error and the final response. It may replace the body.
-	OnResult func(*http.Response, error)
-
-	target *Target // of the last attempt, or nil
+// Progress describes the current or last attempt of an exchange.
+type Progress struct {
+	// Address is that of the upstream, or "" if none was available.
+	Address string
+	// Requests and Fails are the upstream's requests in flight and recent passive failures, before the attempt.
+	Requests, Fails int
+	// MaxRequests is unhealthy_request_count.
+	MaxRequests int
+	// Retries counts the earlier attempts.
+	Retries int
+	// Began is when the attempt began.
+	Began time.Time
 }
 
-// Fault is an attempt that got no response, a 5xx response or one with a status of retryOn.
-type Fault struct {
-	// URL is that of the upstream, without its query. It is empty if the service had no upstream to try.
-	URL string
-	// Err says what happened. It is nil if the upstream has responded with Status.
-	Err    error
-	Status int
-}
-
-// Upstream returns the address of the upstream that was tried last, or "".
-func (a *Attempts) Upstream() string {
-	if a.target == nil {
-		return ""
+// Progress describes the current or last attempt.
+func (x *Exchange) Progress() Progress {
+	p := Progress{Requests: x.requests, Fails: x.fails, MaxRequests: x.passive().maxRequests(), Retries: x.retries, Began: x.began}
+	if x.target != nil {
+		p.Address = x.target.Dial
 	}
-	return a.target.Dial
+	return p
 }
 
-// Why an attempt was ended.
-var (
-	errTimeout      error = timeoutError("requestTimeout")
-	errTotalTimeout error = timeoutError("totalTimeout")
-)
+func (x *Exchange) passive() *passiveCheck { return x.Service.settings.HealthChecks.Passive }
 
-// timeoutError is the name of the field whose time has passed.
-type timeoutError string
-
-func (e timeoutError) Error() string { return "no response headers within " + string(e) }
-func (timeoutError) Timeout() bool   { return true }
-func (timeoutError) Temporary() bool { return true }
-
-// begin starts an attempt that must have response headers within limit, if there is one, and by the deadline.
-func (x *Exchange) begin(ctx context.Context, limit time.Duration) {
-	x.began, x.timeout = time.Now(), errTimeout
-	if left := max(x.deadline.Sub(x.began), 1); !x.deadline.IsZero() && (limit <= 0 || left <= limit) {
-		limit, x.timeout = left, errTotalTimeout
-	}
-	if used := &x.Service.Stats.used; !used.Load() {
+// send makes an attempt at the selected target. A response with a status of retryOn that may be followed by another
+// attempt is read ahead, and moveOn is true for it.
+func (x *Exchange) send(req *http.Request, via *Via) (res *http.Response, moveOn bool, err error) {
+	ctx, svc := req.Context(), x.Service
+	x.began, x.pending = time.Now(), true
+	if used := &svc.Stats.used; !used.Load() {
 		used.Store(true)
 	}
-	if x.counted = x.target.health; x.counted != nil {
-		x.counted.inFlight.Add(1)
-	}
+	var span oteltrace.Span
 	if x.Traced {
-		ctx, x.span = telemetry.StartSpan(ctx, "dgate.upstream", oteltrace.SpanKindClient,
-			attribute.String("dgate.namespace", x.Service.Resource.Namespace), attribute.String("dgate.service", x.Service.Resource.Name))
+		ctx, span = telemetry.StartSpan(ctx, "dgate.upstream", oteltrace.SpanKindClient,
+			attribute.String("dgate.namespace", svc.Resource.Namespace), attribute.String("dgate.service", svc.Resource.Name))
 	}
-	x.ctx = ctx
-	if limit <= 0 {
-		return
+	ctx, x.watchdog = x.timeouts.watch(ctx, x.began)
+	out := x.request(ctx, req, via.OwnHost)
+	x.Attempt = http1.Attempt{Fresh: x.fresh, Interim: via.Interim}
+	if x.body != nil {
+		x.Attempt.Body = x.body
 	}
-	cancel, timeout := context.CancelCauseFunc(nil), x.timeout
-	x.ctx, cancel = context.WithCancelCause(ctx)
-	x.cancel = cancel
-	x.timer = startWatchdog(limit, func() { cancel(timeout) })
-}
-
-// ended counts the attempt.
-func (x *Exchange) ended(ctx context.Context, res *http.Response, err error) {
-	stats := x.Service.Stats
-	stats.Took.Observe(time.Since(x.began))
+	if err = x.body.attach(out); err == nil {
+		key := x.credentials.transport(x.target)
+		key.GRPC = x.body != nil && isGRPC(out.Header)
+		res, err = via.Transport.Send(x.credentials.sign(out), key, &x.Attempt)
+	}
+	if err == nil {
+		res.Request = out // without the credential
+		if moveOn = x.retriesOn(res.StatusCode) && x.mayMoveOn(); moveOn {
+			prefetch(res) // within the timeouts
+		}
+	}
+	if timeout := x.watchdog.stop(); timeout != nil {
+		if res != nil {
+			res.Body.Close() //nolint:errcheck // the response is discarded
+		}
+		res, moveOn, err = nil, false, timeout
+	}
+	now := time.Now()
+	x.waited = now.Sub(x.timeouts.upload.progress().after(x.began))
+	svc.Stats.Took.Observe(now.Sub(x.began))
 	if x.Steps != nil {
-		x.Steps.Step(x.began, "service", x.Service.Resource.Name)
+		x.Steps.Step(x.began, "service", svc.Resource.Name)
 	}
-	status := httpmsg.StatusClientClosed
-	switch {
-	case err == nil:
-		if status = res.StatusCode; status >= http.StatusInternalServerError || x.retriesOn(res) {
-			x.Attempts.Fault = &Fault{URL: x.target.label(), Status: status}
-		}
-	case tooLarge(err):
-		status = http.StatusRequestEntityTooLarge
-	case ctx.Err() == nil && !x.stalled:
-		stats.Failures.Add(1)
-		status, x.Attempts.Fault = http.StatusBadGateway, &Fault{URL: x.target.label(), Err: err}
-	}
-	stats.statuses.Add(status)
-	x.pools.Traffic.Changed(traffic.Key{Kind: traffic.Service, Namespace: x.Service.Resource.Namespace, Name: x.Service.Resource.Name}, &stats.meter, stats)
-	telemetry.EndSpan(x.span, err)
-	x.span = nil
+	telemetry.EndSpan(span, err)
+	return res, moveOn, err
 }
 
-// expired stops the wait for response headers, and reports whether it had timed out.
-func (a *attempt) expired() bool {
-	if a.timer == nil {
-		return false
+// describe adds the upstream's address to an error such as "EOF".
+func (a *attempt) describe(err error) error {
+	if strings.Contains(err.Error(), a.target.Dial) {
+		return err
 	}
-	fired, stalled := a.timer.stop()
-	a.timer, a.stalled = nil, stalled
-	if stalled {
-		a.timeout = fmt.Errorf("the client's upload has stalled: %w", a.timeout)
-	}
-	return fired
+	return fmt.Errorf("%s: %w", a.target.Dial, err)
 }
 
-// overdue reports whether totalTimeout has passed after an attempt.
-func (x *Exchange) overdue() bool {
-	return x.target != nil && !x.deadline.IsZero() && !time.Now().Before(x.deadline)
-}
-
-// Final reports whether the request has failed in a way that no retry may follow, and that is not to be counted by a
-// proxy's own health checks: responseModifier has failed, the upload has stalled, or totalTimeout has passed.
-func (x *Exchange) Final() bool {
-	return x.hookErr != nil || x.stalled || errors.Is(x.err, errTotalTimeout)
-}
-
-// Stalled reports whether the attempt has timed out while it waited for the client.
-func (x *Exchange) Stalled() bool { return x.stalled }
-
-// blame returns the verdict on an attempt without a response.
-func (x *Exchange) blame(req *http.Request, err error, connecting bool) verdict {
-	left := req.Context().Err() != nil
-	switch {
-	case left && connecting && time.Since(x.began) >= firstSkip: // clients may give up before connectTimeout
-		return faulty
-	case left, tooLarge(err), x.stalled:
-		return inconclusive
-	case connecting && !errors.Is(err, errTotalTimeout):
-		return unreachable
-	}
-	return faulty
-}
-
-// tooLarge reports whether an attempt has failed because the request body exceeds a limit.
-func tooLarge(err error) bool {
-	_, ok := errors.AsType[*http.MaxBytesError](err)
-	return ok
-}
-
-// judge records the verdict on the current attempt.
-func (x *Exchange) judge(v verdict, cause error) {
-	if x.target.health != nil {
-		x.target.health.record(v, cause, x.began, x.probe != nil)
-	}
-	x.probe = nil
-	if v == unreachable {
-		for _, l := range x.pool.lookups {
-			l.hurry()
-		}
+// endProbe lets another request probe the upstream, if this attempt was the probe.
+func (a *attempt) endProbe(failed bool) {
+	if a.probe {
+		a.probe = false
+		a.tracker.endProbe(failed)
 	}
 }
 
 // release frees the resources of the attempt, which ends its response body.
 func (a *attempt) release() {
-	if a.cancel != nil {
-		a.cancel(context.Canceled)
-		a.cancel = nil
+	if a.watchdog != nil {
+		a.watchdog.cancel(context.Canceled)
+		a.watchdog = nil
 	}
-	if a.counted != nil {
-		a.counted.inFlight.Add(-1)
-		a.counted = nil
-	}
-	if a.probe != nil { // it was never sent
-		a.probe.record(inconclusive, nil, a.began, true)
-		a.probe = nil
-	}
+	a.unreserve()
+	a.endProbe(false)
 }
 
-// follow detects when the attempt gets a connection. Until then, no failure of DNS, dialing or the handshake can have
-// shown the request to the upstream. If the [Forwarder] provides no trace, the attempt counts as connected.
-func (a *attempt) follow() {
-	trace := httptrace.ContextClientTrace(a.ctx)
-	a.connected = trace == nil
-	if trace != nil { // it belongs to this attempt
-		trace.GotConn = a.gotConn
+func (a *attempt) unreserve() {
+	if a.reserved {
+		a.reserved = false
+		a.tracker.inFlight.Add(-1)
 	}
-}
-
-func (a *attempt) gotConn(info httptrace.GotConnInfo) { a.connected, a.conn = true, info.Conn }
-
-// idempotent reports whether a request without content may be sent again after the upstream may have seen it.
-func idempotent(method string) bool {
-	switch method {
-	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodPut, http.MethodDelete:
-		return true
-	}
-	return false
-}
-
-// content is a body of unknown length. Requests by HTTP/3 have one also where nothing comes, and
-// whether that is so shows when it is read.
-type content struct {
-	io.ReadCloser
-	state atomic.Int32 // unread, empty or full; the transport may still read after the attempt
-}
-
-const (
-	unread int32 = iota
-	empty
-	full
-)
-
-// Read implements [io.Reader].
-func (c *content) Read(p []byte) (int, error) {
-	n, err := c.ReadCloser.Read(p)
-	switch {
-	case n > 0:
-		c.state.Store(full)
-	case errors.Is(err, io.EOF):
-		c.state.CompareAndSwap(unread, empty)
-	}
-	return n, err
-}
-
-// hasContent reports whether a request may have content. c is its body if the length is unknown, or nil.
-func hasContent(r *http.Request, c *content) bool {
-	if c != nil {
-		return c.state.Load() != empty
-	}
-	return r.Body != nil && r.Body != http.NoBody
 }

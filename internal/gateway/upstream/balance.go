@@ -1,56 +1,63 @@
 package upstream
 
 import (
-	"context"
 	"slices"
 	"time"
 )
 
-// A Picker chooses one of the eligible targets, or returns nil if none of them is available.
-type Picker func(eligible []*Target) *Target
-
-// Next selects the target of the next attempt by round robin.
-func (x *Exchange) Next(ctx context.Context) *Target {
-	switch {
-	case x.Unbalanced(ctx) != nil:
-	case x.untroubled():
-		x.take(x.targets[x.turn%len(x.targets)])
-	case x.Select(ctx, x.roundRobin) == nil && x.target == nil:
-		x.take(x.targets[0])
-	}
-	return x.target
+// A Picker is the selection policy of a service.
+type Picker interface {
+	// Pick chooses one of the eligible targets, or returns nil if it accepts none.
+	Pick(eligible []*Target) *Target
 }
 
-// Unbalanced selects the target of an attempt that no load balancing and no health check applies to: a script has
-// chosen a foreign URL, or the result is known already (see [Exchange.Intercept]). Otherwise it returns nil.
-func (x *Exchange) Unbalanced(ctx context.Context) *Target {
-	switch {
-	case x.retry.fallingBack():
-		x.take(x.retry.held.target)
-	case x.overdue():
-		x.take(x.target)
-	case x.targets[0].Transport.Scripted:
-		x.pause(ctx)
-		x.take(x.targets[0])
-	default:
-		return nil
+// Requests returns the number of requests that are in flight to the target.
+func (t *Target) Requests() int {
+	if t.health == nil {
+		return 0
 	}
-	return x.target
+	n := t.health.inFlight.Load()
+	if canary := t.health.canary.Load(); canary != nil {
+		n += canary.inFlight.Load()
+	}
+	return int(n)
 }
 
-// Select selects the target of the next attempt. It offers pick the best targets first, and skipped ones last. It
-// returns nil if none is left.
-func (x *Exchange) Select(ctx context.Context, pick Picker) *Target {
-	t := x.choose(pick)
-	if t != nil {
-		x.pause(ctx)
+// trackerOf returns the tracker that the attempts at t are recorded in, or nil. A canary has its own.
+func (x *Exchange) trackerOf(t *Target) *tracker {
+	if x.Canary == "" || t.health == nil || t.health.key.canary != "" {
+		return t.health
 	}
-	return x.take(t)
+	return t.health.forCanary(x.Canary)
 }
 
-func (x *Exchange) choose(pick Picker) *Target {
+// A rank orders targets; the lowest is best. Its low 16 bits are the priority of an SRV record.
+const (
+	rankSkipped = 1 << 16
+	rankTried   = 1 << 17 // for each failed attempt of this request, up to maxTried
+	rankDoubted = 1 << 28
+	excluded    = 1 << 30
+
+	maxTried = 1 << 10
+)
+
+// choose selects the target of the next attempt, and reports whether one is available. It offers the best targets to
+// picker, which may be nil for round robin, then the next best.
+func (x *Exchange) choose(picker Picker) bool {
+	if x.same {
+		x.same = false
+		if x.take(x.target, false) {
+			x.tried = x.tried[:len(x.tried)-1]
+			return true
+		}
+	}
+	if x.scripted {
+		picker = nil
+	}
 	if x.untroubled() {
-		return pick(x.targets)
+		if t := x.pick(picker, x.targets); t != nil && x.take(t, false) {
+			return true
+		}
 	}
 	now := time.Now()
 	ranks := make([]int, len(x.targets))
@@ -64,110 +71,113 @@ func (x *Exchange) choose(pick Picker) *Target {
 				eligible = append(eligible, t)
 			}
 		}
-		t := pick(eligible)
-		switch {
-		case t == nil:
+		t := x.pick(picker, eligible)
+		if t == nil {
 			for i := range ranks {
 				if ranks[i] == best {
 					ranks[i] = excluded
 				}
 			}
-		case best&rankSkipped != 0 || !t.skipped():
-			return t
-		case t.health.claim(now):
-			x.probe = t.health
-			return t
-		default: // another request has just become the probe
-			ranks[slices.Index(x.targets, t)] |= rankSkipped
+			continue
+		}
+		h, rank := x.trackerOf(t), &ranks[slices.Index(x.targets, t)]
+		switch probe := best&rankSkipped == 0 && h != nil && h.condition()&skipped != 0; {
+		case probe && !h.probe(now, true): // another request has just become the probe
+			*rank |= rankSkipped
+		case x.take(t, probe):
+			return true
+		default:
+			*rank = excluded
 		}
 	}
-	return nil
+	return false
 }
 
-// A rank orders targets; the lowest is best. Its low 16 bits are the priority of an SRV record.
-const (
-	rankSkipped = 1 << 16
-	rankTried   = 1 << 17 // for each failed attempt of this request
-	excluded    = 1 << 30
-)
-
 func (x *Exchange) rank(t *Target, now time.Time) int {
-	if x.excludes(t) {
+	if slices.Contains(x.done, t) {
 		return excluded
 	}
 	rank := t.priority
-	if t.skipped() && !t.health.due(now) {
-		rank |= rankSkipped
-	}
-	if x.Proxied() == nil { // a selection policy may want to stick to its choice
-		for _, tried := range x.tried {
-			if tried == t {
-				rank += rankTried
-			}
+	for _, tried := range x.tried[max(0, len(x.tried)-maxTried):] {
+		if tried == t {
+			rank += rankTried
 		}
+	}
+	h := x.trackerOf(t)
+	if h == nil {
+		return rank
+	}
+	own, most := h.condition(), x.passive().maxRequests()
+	if own&out != 0 || most > 0 && h.inFlight.Load() >= int64(most) {
+		return excluded
+	}
+	rank |= h.rank(now)
+	switch {
+	case t.baseline != nil: // a canary avoids what the baseline avoids, unless its change of the service is the repair
+		rank |= t.baseline.rank(now)
+	case h == t.health:
+	case t.health.condition()&out != 0:
+		return excluded
+	default:
+		rank |= t.health.rank(now)
 	}
 	return rank
 }
 
-// excludes reports whether this request must not go to t again.
-func (x *Exchange) excludes(t *Target) bool {
-	return slices.Contains(x.dead, t.Dial) || x.retry != nil && slices.Contains(x.retry.responded, t)
+// rank returns the bits of a rank that the state of an upstream accounts for.
+func (h *tracker) rank(now time.Time) (bits int) {
+	c := h.condition()
+	if c&condemned != 0 {
+		bits = rankDoubted
+	}
+	if c&skipped != 0 && !h.probe(now, false) {
+		bits |= rankSkipped
+	}
+	return bits
 }
 
-// hasNext reports whether any target is left for this request.
+// hasNext reports whether any target is available for another attempt.
 func (x *Exchange) hasNext() bool {
-	return slices.ContainsFunc(x.targets, func(t *Target) bool { return !x.excludes(t) })
+	now := time.Now()
+	return slices.ContainsFunc(x.targets, func(t *Target) bool { return x.rank(t, now) != excluded })
 }
 
 // untroubled reports whether this is the first attempt, and all targets are equally good.
 func (x *Exchange) untroubled() bool {
-	if x.target != nil {
+	if x.target != nil || x.Canary != "" {
 		return false
 	}
+	most := int64(x.passive().maxRequests())
 	for _, t := range x.targets {
-		if t.priority != 0 || t.skipped() {
+		if h := t.health; t.priority != 0 || h != nil && (h.condition()&^failing != 0 || most > 0 && h.inFlight.Load() >= most) {
 			return false
 		}
 	}
 	return true
 }
 
-// roundRobin takes turns among the eligible targets, so that those of a skipped one are spread evenly. A retry goes
-// to the target after the one that failed.
-func (x *Exchange) roundRobin(eligible []*Target) *Target {
-	if x.target == nil {
+// pick asks the picker, or takes turns among the eligible targets, so that those of a skipped one are spread evenly. A
+// retry goes to the target after the one that failed.
+func (x *Exchange) pick(picker Picker, eligible []*Target) *Target {
+	switch {
+	case picker != nil:
+		return picker.Pick(eligible)
+	case x.target == nil:
 		return eligible[x.turn%len(eligible)]
 	}
 	return eligible[max(0, slices.IndexFunc(eligible, func(t *Target) bool { return t.Index > x.target.Index }))]
 }
 
-// take makes the next attempt go to t, unless t is nil.
-func (x *Exchange) take(t *Target) *Target {
-	if t != nil {
-		x.target, x.Attempts.target = t, t
+// take begins an attempt at t, unless other requests have filled it meanwhile.
+func (x *Exchange) take(t *Target, probe bool) bool {
+	next := attempt{target: t, tracker: x.trackerOf(t), probe: probe}
+	if h := next.tracker; h != nil {
+		next.reserved, next.requests, next.fails, next.served = true, int(h.inFlight.Add(1)-1), int(h.recent.Load()), h.served.Load()
+		if most := x.passive().maxRequests(); most > 0 && next.requests >= most {
+			next.release()
+			return false
+		}
 	}
-	return t
+	x.attempt, x.Attempts.target = next, t
+	return true
 }
-
-// pause waits for the service's retryTimeout between two attempts, but not beyond totalTimeout or the client's patience.
-func (x *Exchange) pause(ctx context.Context) {
-	pause := time.Duration(x.Service.Resource.RetryTimeout)
-	if x.target == nil || pause <= 0 || x.overrides.Retries {
-		return
-	}
-	if !x.deadline.IsZero() {
-		pause = min(pause, time.Until(x.deadline))
-	}
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}
-
-// Target is where the current attempt goes.
-func (x *Exchange) Target() *Target { return x.target }
-
-// Scripted reports whether a script has chosen the targets, in place of a selection policy.
-func (x *Exchange) Scripted() bool { return x.scripted }

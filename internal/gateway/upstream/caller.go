@@ -16,17 +16,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// Caller returns a transport for the requests of scripts to a service, and the URL with which theirs begin.
-func (ps *Pools) Caller(s *Service) (base *url.URL, to http.RoundTripper) {
+// Caller returns a transport for the requests of scripts to a service, and the URL with which theirs begin. canary is as
+// in [Request].
+func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.RoundTripper) {
 	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
 	urlpath.Set(base, strings.TrimSuffix(s.targets[0].path, "/"))
-	return base, &caller{pools: ps, request: Request{Service: s}, relative: true}
+	return base, &caller{pools: ps, request: Request{Service: s, Canary: canary}, relative: true}
 }
 
 // To returns a transport that sends requests with the route, path and host of x to another service.
 func (x *Exchange) To(s *Service) http.RoundTripper {
 	return &caller{pools: x.pools, request: Request{
-		Service: s, Route: x.Route, Path: x.Path, Slash: x.Slash, OwnPath: x.OwnPath, PreserveHost: x.PreserveHost, Host: x.Host,
+		Service: s, Canary: x.Canary, Route: x.Route, Path: x.Path, Slash: x.Slash, OwnPath: x.OwnPath, PreserveHost: x.PreserveHost, Host: x.Host,
 	}}
 }
 
@@ -88,13 +89,9 @@ type Sender interface {
 
 // send is RoundTrip with a [Sender].
 func (c *caller) send(sender Sender, x *Exchange, r *http.Request) (*http.Response, error) {
-	own := r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
 	var res *http.Response
-	err := x.prepare(own)
+	own, err := x.prepare(nil, r)
 	if err == nil {
-		res, err = sender.Send(own, x.finish)
-	}
-	if err != nil && x.fallBack(own) {
 		res, err = sender.Send(own, x.finish)
 	}
 	if err != nil {

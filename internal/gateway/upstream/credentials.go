@@ -31,9 +31,9 @@ type Credentials struct {
 	index       uint64 // of the store, before reading
 }
 
-// Sign returns r with the credential. It does not modify r, whose header may be logged. A response to TRACE would
+// sign returns r with the credential. It does not modify r, whose header may be logged. A response to TRACE would
 // show the credential to the client, so that method gets none.
-func (c *Credentials) Sign(r *http.Request) *http.Request {
+func (c *Credentials) sign(r *http.Request) *http.Request {
 	if c == nil || c.value == nil || r.Method == http.MethodTrace {
 		return r
 	}
@@ -44,8 +44,8 @@ func (c *Credentials) Sign(r *http.Request) *http.Request {
 	return &out
 }
 
-// Transport returns the key of t's connections, with the client certificate.
-func (c *Credentials) Transport(t *Target) TransportKey {
+// transport returns the key of t's connections, with the client certificate.
+func (c *Credentials) transport(t *Target) TransportKey {
 	key := t.Transport
 	if c != nil && key.TLS {
 		key.Certificate = c.certificate
@@ -69,12 +69,6 @@ func newServiceAuth(res *resource.Service) *serviceAuth {
 	}
 	return &serviceAuth{res: res, credential: resource.CredentialOf(res)}
 }
-
-// Credentials returns what requests to t are authenticated with.
-func (t *Target) Credentials(ctx context.Context) (*Credentials, error) { return t.auth.current(ctx) }
-
-// Credentials returns what the request is authenticated with.
-func (x *Exchange) Credentials() *Credentials { return x.credentials }
 
 // current reads the secrets, unless the store is unchanged since the last time.
 func (a *serviceAuth) current(ctx context.Context) (*Credentials, error) {
@@ -159,9 +153,9 @@ func (s *Service) SecretsProblem(ctx context.Context) string {
 	return ""
 }
 
-// UseOverlay makes the service of a candidate read that candidate's secrets.
-func (s *Service) UseOverlay(overlay *change.Overlay) {
-	if s.auth != nil {
+// BelongTo makes the service that of a candidate: it has its own health, and reads the candidate's secrets.
+func (s *Service) BelongTo(id string, overlay *change.Overlay) {
+	if s.canary = id; s.auth != nil {
 		s.auth.overlay = overlay
 	}
 }

@@ -1,15 +1,13 @@
 // Package upstream sends requests to services: discovery, load balancing, passive health, timeouts, retries and tunnels.
-// It opens no connection itself. A [Forwarder] does, and asks the [Exchange] for each attempt.
+// It opens no connection itself. A [Forwarder] prepares the request, calls [Exchange.RoundTrip] once, and copies the
+// response to the client.
 //
-// Four layers can send a request again, from the innermost:
+// Only the exchange repeats a request that an upstream may have processed (retry.go). Its [Transport] repeats none, and
+// Caddy's reverse proxy sees one round trip. policy.TryService starts a new exchange, which shares the count of
+// repetitions through [Attempts].
 //
-//  1. The transport (internal/http1 or net/http) repeats a request that is safe to repeat if a reused connection turns
-//     out to be closed. The exchange sees one attempt.
-//  2. The exchange moves on after a failure to connect or a status of retryOn, and repeats idempotent requests without
-//     content up to the service's retries.
-//  3. Caddy's reverse proxy, or the fast path in its place, runs the loop of those attempts. It decides by itself only if
-//     the service's `proxy` object sets retries: see [Overrides].
-//  4. policy.TryService runs the rest of the chain again with another service, and so with a new exchange.
+// Each attempt gets one verdict (verdict.go). Health (tracker.go), the statistics of the service and the outcome of the
+// request all follow from that.
 package upstream
 
 import (
@@ -17,9 +15,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/textproto"
 	"net/url"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/http1"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
@@ -27,6 +28,7 @@ import (
 type Request struct {
 	Service *Service
 	Route   []string // the value of X-DGate-Route, or nil
+	Canary  string   // the ID of the canary that serves the request, or ""
 
 	// Path is escaped, and is appended to the path of the upstream's URL. With Slash, the result ends in a slash even
 	// if Path is "/". With OwnPath, both are ignored, and the path of the http.Request is used.
@@ -49,7 +51,7 @@ type Request struct {
 }
 
 // Exchange is one request on its way to a service. It selects the upstream of each attempt, builds the request for it,
-// and decides on retries. A [Forwarder] drives it, on one goroutine.
+// and decides on retries. It is used on one goroutine.
 type Exchange struct {
 	Request
 	attempt
@@ -58,18 +60,43 @@ type Exchange struct {
 	pool        *pool
 	targets     []*Target // those of the pool, or of a script
 	credentials *Credentials
+	client      context.Context //nolint:containedctx // of the request
+	timeouts    timeouts
+	started     time.Time    // zero unless a limit needs it
+	body        *requestBody // nil if there is none
 	turn        int          // for round robin
-	dead        []string     // addresses that could not be connected to
-	tried       []*Target    // one for each failed attempt
-	resent      int          // attempts after an upstream may have seen the request
-	retry       *statusRetry // nil without retryOn
-	deadline    time.Time    // of totalTimeout, or zero
-	overrides   Overrides
-	scripted    bool // a script has chosen the targets
+	scripted    bool         // a script has chosen the targets
+	fresh       bool         // an idle connection has turned out to be closed
+	same        bool         // the next attempt repeats the last on a new connection
 
-	err     error // of the last attempt
-	hookErr error // of Hooks
-	tunnel  *tunnel
+	retries  int        // attempts before the current one, also those that found no upstream
+	tried    []*Target  // one for each failed attempt
+	done     []*Target  // not to be tried again
+	blamed   []*tracker // that the request has counted against
+	suspects []*tracker // those of them that passive checks have yet to count
+	held     *heldResponse
+
+	response responseBody
+	tunnel   *tunnel
+	err      error // of RoundTrip
+}
+
+// Via is what a [Forwarder] provides for the attempts of a request.
+type Via struct {
+	Transport Transport
+	// Picker is nil for round robin.
+	Picker Picker
+	// Interim gets 1xx responses, and may be nil.
+	Interim func(status int, header textproto.MIMEHeader) error
+	// Gather allows reading a small body before the request is sent, because its client cannot be waiting for a response.
+	Gather bool
+	// OwnHost keeps the Host header of the request.
+	OwnHost bool
+}
+
+// Transport sends one attempt, as [http1.Transport.Send] does.
+type Transport interface {
+	Send(r *http.Request, key TransportKey, a *http1.Attempt) (*http.Response, error)
 }
 
 // NewExchange starts an exchange. It waits if discovery has not yet found the service's first addresses.
@@ -90,16 +117,9 @@ func (x *Exchange) Forward(w http.ResponseWriter, r *http.Request, fw Forwarder)
 	if x.mayUpgrade(r) {
 		fw = tunnels{fw, x}
 	}
-	r = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
 	defer x.finish()
-	err := x.prepare(r)
+	r, err := x.prepare(w, r)
 	if err == nil {
-		err = fw.Forward(w, r)
-	}
-	if err != nil && x.target == nil && r.Context().Err() == nil { // no upstream is available
-		x.Attempts.Fault = &Fault{Err: err}
-	}
-	if err != nil && x.fallBack(r) {
 		err = fw.Forward(w, r)
 	}
 	if err == nil {
@@ -114,42 +134,58 @@ type Forwarder interface {
 	Forward(w http.ResponseWriter, r *http.Request) error
 }
 
-// prepare sets up r, which must be the caller's own copy, for its first attempt. The caller must call finish.
-func (x *Exchange) prepare(r *http.Request) (err error) {
-	svc := x.Service.Resource
+// prepare returns a copy of r for a [Forwarder]. w may be nil. The caller must call finish.
+func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Request, err error) {
+	x.client, x.Attempts.Outcome, x.Attempts.Status = r.Context(), 0, 0
+	r = r.WithContext(context.WithValue(x.client, exchangeKey{}, x))
+	svc, outcome := x.Service.Resource, tail.Upstream
 	if len(x.targets) == 0 {
-		return httpmsg.Errorf(http.StatusServiceUnavailable, "service %s has no upstreams: discovery: %w", svc.Name, cmp.Or(x.pool.lookupError(), r.Context().Err(), errNoLookup))
+		err = httpmsg.Errorf(http.StatusServiceUnavailable, "service %s has no upstreams: discovery: %w", svc.Name, cmp.Or(x.pool.lookupError(), x.client.Err(), errNoLookup))
+	} else if x.credentials, err = x.targets[0].auth.current(x.client); err != nil {
+		err, outcome = httpmsg.Errorf(http.StatusServiceUnavailable, "service %s: %w", svc.Name, err), tail.Gateway
 	}
-	if x.credentials, err = x.targets[0].Credentials(r.Context()); err != nil {
-		return httpmsg.Errorf(http.StatusServiceUnavailable, "service %s: %w", svc.Name, err)
-	}
-	if len(svc.RetryOn) > 0 && !x.Service.replayed {
-		x.retry = new(statusRetry)
-		if len(x.targets) > 1 {
-			x.buffer(r)
+	if err != nil {
+		if x.client.Err() == nil {
+			x.Attempts.Fault, x.Attempts.Outcome = &Fault{Err: err}, outcome
 		}
+		return r, err
 	}
-	if svc.TotalTimeout > 0 {
-		x.deadline = time.Now().Add(time.Duration(svc.TotalTimeout))
+	x.timeouts = timeouts{attempt: time.Duration(svc.RequestTimeout), total: time.Duration(svc.TotalTimeout)}
+	if x.Service.settings.Transport.ResponseHeaderTimeout != nil {
+		x.timeouts.attempt = 0
 	}
-	return nil
+	if x.timeouts.total > 0 || x.Service.settings.ownRetries() {
+		x.started = time.Now()
+		x.timeouts.since = x.started
+	}
+	if r.Body != nil && r.Body != http.NoBody && r.ContentLength != 0 && r.Method != http.MethodConnect && !x.Service.replayed {
+		x.timeouts.upload = &upload{ReadCloser: r.Body, w: w, left: r.ContentLength, limit: x.Service.stallLimit()}
+		r.Body = x.timeouts.upload
+	}
+	return r, nil
 }
 
 var errNoLookup = errors.New("no result yet")
 
-// finish releases what the exchange holds. The body of its response ends.
+// finish gives the last attempt its verdict, and releases what the exchange holds. The body of its response ends.
 func (x *Exchange) finish() {
-	x.release()
-	if x.retry != nil {
-		x.retry.drop()
-		x.pools.retryBuffers.Add(-x.retry.reserved)
-		x.retry.reserved = 0
+	if end := x.response.state(); x.pending && end.status != 0 {
+		x.record(x.judgeBody(x.client, end))
+		x.countSuspects(true)
+	} else if end.status != 0 { // a status of retryOn or unhealthy_status has decided on the attempt, but not on the request
+		if v := x.judgeBody(x.client, end); v.replaces {
+			x.conclude(v)
+		}
 	}
+	x.release()
+	x.held.drop()
+	x.timeouts.upload.unlimit()
+	x.body.end()
 }
 
 type exchangeKey struct{}
 
-// ExchangeFrom returns the exchange of a request's context, or nil for a health check.
+// ExchangeFrom returns the exchange of a request that a [Forwarder] has got.
 func ExchangeFrom(ctx context.Context) *Exchange {
 	x, _ := ctx.Value(exchangeKey{}).(*Exchange)
 	return x

@@ -3,9 +3,7 @@ package upstream
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"slices"
 	"sync"
@@ -101,7 +99,7 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 		return "the client got a response that hides a possible effect"
 	}
 	running := func(up TargetHealth) bool { return up.Requests != 0 }
-	if f.pools.retryBuffers.Load() != 0 || slices.ContainsFunc(f.pools.Health(f.service).Upstreams, running) {
+	if f.pools.buffered.Load() != 0 || slices.ContainsFunc(f.service.Health().Upstreams, running) {
 		return "something was not released"
 	}
 	return ""
@@ -133,7 +131,7 @@ func TestFailingUpstreamIsSkipped(t *testing.T) {
 			if a, b := served["0"], served["2"]; a+b != 3000 || min(a, b) < 1480 {
 				t.Errorf("%s: responses by upstream: %v", mode, served)
 			}
-			if up := f.pools.Health(f.service).Upstreams[1]; up.Healthy || up.Error == "" || up.Fails != len(tried) {
+			if up := f.health(1); up.Healthy || up.Error == "" || up.Fails != len(tried) {
 				t.Errorf("%s: %+v", mode, up)
 			}
 			f.set(1, responds)
@@ -179,40 +177,31 @@ func TestOneProbeAtATime(t *testing.T) {
 	}
 }
 
-// trickle is an upload that pauses before each byte.
-type trickle []time.Duration
-
-func (b *trickle) Read(p []byte) (int, error) {
-	if len(*b) == 0 {
-		return 0, io.EOF
-	}
-	time.Sleep((*b)[0])
-	*b = (*b)[1:]
-	return copy(p, "x"), nil
-}
-
 // Timeouts apply to each pause of an upload and to the wait after it, and only the latter counts against the upstream.
+// It does not matter whether the body is streamed or buffered.
 func TestTimeoutsOfUploads(t *testing.T) {
 	const limit = resource.Duration(4 * time.Second)
-	steady := slices.Repeat(trickle{3 * time.Second}, 10)
-	for _, res := range []resource.Service{{RequestTimeout: limit}, {TotalTimeout: limit}} {
+	steady := slices.Repeat([]time.Duration{3 * time.Second}, 9)
+	for _, res := range []resource.Service{{RequestTimeout: limit}, {TotalTimeout: limit}, {TotalTimeout: limit, RetryOn: []int{503}}} {
 		for _, tc := range []struct {
 			mode          string
-			body          trickle
+			pauses        []time.Duration
 			status, fails int
 			took          time.Duration
 		}{
-			{responds, steady, http.StatusOK, 0, 30 * time.Second},
-			{hangs, steady, http.StatusGatewayTimeout, 1, 34 * time.Second},
-			{responds, trickle{time.Second, 5 * time.Second}, http.StatusGatewayTimeout, 0, 6 * time.Second},
+			{responds, steady, http.StatusOK, 0, 27 * time.Second},
+			{hangs, steady, http.StatusGatewayTimeout, 1, 31 * time.Second},
+			{responds, []time.Duration{time.Second, time.Hour}, http.StatusGatewayTimeout, 0, 5 * time.Second},
 		} {
-			synctest.Test(t, func(t *testing.T) {
-				f, began := newFleet(res, tc.mode), time.Now()
-				status, _, _ := f.serve(httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", &tc.body))
-				if fails := f.pools.Health(f.service).Upstreams[0].Fails; status != tc.status || fails != tc.fails || time.Since(began) != tc.took {
-					t.Errorf("status %d and %d fails after %s, want %+v", status, fails, time.Since(began), tc)
-				}
-			})
+			for _, sized := range []bool{false, true} {
+				synctest.Test(t, func(t *testing.T) {
+					c, began := &client{fleet: newFleet(res, tc.mode, tc.mode)}, time.Now()
+					c.upload(t.Context(), "/", sized, nil, tc.pauses...)
+					if fails := c.health(0).Fails; c.status != tc.status || fails != tc.fails || time.Since(began) != tc.took {
+						t.Errorf("status %d and %d fails after %s, want %+v", c.status, fails, time.Since(began), tc)
+					}
+				})
+			}
 		}
 	}
 }

@@ -7,14 +7,15 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httptrace"
 	"strings"
 	"sync"
+	"testing/iotest"
 	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/dgate-io/caddy-dgate/internal/http1"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -22,33 +23,51 @@ import (
 // What a simulated upstream does with a request.
 const (
 	responds  = "responds"
-	busy      = "busy"     // responds with 503
-	refuses   = "refuses"  // the connection
-	switchOff = "is off"   // connecting takes 3 s and fails
-	hangsUp   = "hangs up" // after reading the request
-	hangs     = "hangs"    // after reading the request
+	busy      = "busy"      // responds with 503
+	refuses   = "refuses"   // the connection
+	switchOff = "is off"    // connecting takes 3 s and fails
+	hangsUp   = "hangs up"  // after reading the request
+	hangs     = "hangs"     // after reading the request
+	breaksOff = "breaks"    // in the response body
+	stale     = "is stale"  // hangs up on a reused connection, and responds on a new one
+	goesAway  = "goes away" // by HTTP/2, after the start of the request, and responds on a new connection
+)
+
+// Paths to which a working upstream reacts in its own way.
+const (
+	throttled = "/throttled" // 429
+	missing   = "/missing"   // 503
+	report    = "/report"    // takes an hour
+	download  = "/download"  // has a body in parts, and is cut if it is not read for a second
+	invalid   = "/invalid"   // the transport rejects the request
+	hurried   = "/hurried"   // the upstream closes the connection after two bytes of the body
 )
 
 // fleet is a service whose upstreams are simulated in place of a proxy. It needs a synctest bubble.
 type fleet struct {
-	pools   Pools
-	service *Service
-	logs    *observer.ObservedLogs
+	pools Pools
+	logs  *observer.ObservedLogs
 
-	mu    sync.Mutex
-	modes []string
+	mu      sync.Mutex
+	service *Service
+	modes   []string
+	checks  func(upstream int) int // returns the status of an active check
 }
 
 // visit is what one upstream did and got.
 type visit struct {
 	upstream   int
 	mode, body string
+	whole      bool // the upstream has seen the end of the body
 }
+
+// seen reports whether the upstream may have acted on the request.
+func (v visit) seen() bool { return v.mode != refuses && v.mode != switchOff && v.mode != invalid }
 
 func newFleet(res resource.Service, modes ...string) *fleet {
 	core, logs := observer.New(zap.InfoLevel)
 	f := &fleet{logs: logs, modes: modes}
-	f.pools.Configure(Options{Logger: zap.New(core), MaxBody: 10})
+	f.pools.Configure(Options{Logger: zap.New(core), MaxBody: 10, Scripted: &client{fleet: f}})
 	for i := range modes {
 		res.URLs = append(res.URLs, fmt.Sprintf("http://192.0.2.%d", i))
 	}
@@ -58,13 +77,20 @@ func newFleet(res resource.Service, modes ...string) *fleet {
 
 // edit replaces the service.
 func (f *fleet) edit(res resource.Service) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	res.Namespace, res.Name = "default", "s"
 	s, err := Compile(&res, f.service)
 	if err != nil {
 		panic(err)
 	}
-	f.service = s
-	f.pools.Swap([]*Service{s}, func() {})
+	f.pools.Swap([]*Service{s}, func() { f.service = s })
+}
+
+func (f *fleet) current() *Service {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.service
 }
 
 func (f *fleet) set(i int, mode string) {
@@ -73,76 +99,225 @@ func (f *fleet) set(i int, mode string) {
 	f.modes[i] = mode
 }
 
+func (f *fleet) health(i int) TargetHealth { return f.current().Health().Upstreams[i] }
+
 // send returns the status and the body that the client gets, and the attempts.
 func (f *fleet) send(ctx context.Context, method, body string) (status int, from string, attempts []visit) {
 	r := httptest.NewRequestWithContext(ctx, method, "/", strings.NewReader(body))
 	if body == "" {
 		r.Body = http.NoBody
 	}
-	return f.serve(r)
+	c := &client{fleet: f}
+	c.serve(r)
+	return c.status, c.from, c.visits
 }
 
-func (f *fleet) serve(r *http.Request) (status int, from string, attempts []visit) {
-	w := httptest.NewRecorder()
-	err := f.pools.NewExchange(r.Context(), Request{Service: f.service, Attempts: new(Attempts)}).Forward(w, r, fleetForwarder{f, &attempts})
-	if failure, ok := errors.AsType[*httpmsg.StatusError](err); ok {
-		return failure.Status, "", attempts
-	}
-	return w.Code, w.Body.String(), attempts
+func (f *fleet) get(ctx context.Context, path string) *client {
+	c := &client{fleet: f}
+	c.serve(httptest.NewRequestWithContext(ctx, http.MethodGet, path, http.NoBody))
+	return c
 }
 
-type fleetForwarder struct {
+// client is one request, and the forwarder and transport for it.
+type client struct {
 	*fleet
-	attempts *[]visit
+	home   *int          // the upstream that its selection policy prefers; nil for round robin
+	canary string        // of its request
+	pause  time.Duration // between two reads of the response
+	cut    chan struct{} // closed when its upload is cut off; may be nil
+
+	Attempts
+	status int
+	from   string // the body of the response
+	broken bool   // that has broken off
+	visits []visit
 }
 
-// Forward implements [Forwarder] as the fast path does.
-func (f fleetForwarder) Forward(w http.ResponseWriter, r *http.Request) error {
-	x := ExchangeFrom(r.Context())
-	for {
-		t := x.Next(r.Context())
-		again := false
-		res, err := x.Intercept() //nolint:bodyclose // it is in memory
-		if res == nil && err == nil {
-			res, err = f.roundTrip(t.Index, x.UpstreamRequest(httptrace.WithClientTrace(r.Context(), new(httptrace.ClientTrace)), r)) //nolint:bodyclose // so is this
-			again, err = x.EndAttempt(r, res, err, false)
-		}
-		if err == nil {
-			w.WriteHeader(res.StatusCode)
-			_, err = io.Copy(w, res.Body)
-		}
-		if !again {
-			return err
-		}
+func (c *client) serve(r *http.Request) {
+	w := cutWriter{httptest.NewRecorder(), c.cut}
+	err := c.pools.NewExchange(r.Context(), Request{Service: c.current(), OwnPath: true, Canary: c.canary, Attempts: &c.Attempts}).Forward(w, r, c)
+	c.status, c.from = w.Code, w.Body.String()
+	if failure, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+		c.status = failure.Status
 	}
 }
 
-func (f fleetForwarder) roundTrip(i int, r *http.Request) (*http.Response, error) {
-	f.mu.Lock()
-	v := visit{upstream: i, mode: f.modes[i]}
-	f.mu.Unlock()
-	defer func() { *f.attempts = append(*f.attempts, v) }()
-	if v.mode == switchOff {
-		select {
-		case <-time.After(3 * time.Second):
-		case <-r.Context().Done():
+type cutWriter struct {
+	*httptest.ResponseRecorder
+	cut chan struct{}
+}
+
+func (w cutWriter) SetReadDeadline(time.Time) error {
+	close(w.cut)
+	return nil
+}
+
+// Forward implements [Forwarder].
+func (c *client) Forward(w http.ResponseWriter, r *http.Request) error {
+	via := &Via{Transport: c, Gather: c.home != nil || c.cut != nil}
+	if c.home != nil {
+		via.Picker = c
+	}
+	res, err := ExchangeFrom(r.Context()).RoundTrip(r, via)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close() //nolint:errcheck // it is in memory
+	w.WriteHeader(res.StatusCode)
+	for err == nil {
+		if _, err = io.CopyN(w, res.Body, 1); err == nil {
+			time.Sleep(c.pause)
 		}
 	}
-	if v.mode == refuses || v.mode == switchOff {
+	c.broken = !errors.Is(err, io.EOF)
+	return nil
+}
+
+// Pick implements [Picker] as a sticky policy does.
+func (c *client) Pick(eligible []*Target) *Target {
+	for _, t := range eligible {
+		if t.Index == *c.home {
+			return t
+		}
+	}
+	return eligible[0]
+}
+
+func indexOf(r *http.Request) int { return int(r.URL.Hostname()[len("192.0.2.")] - '0') }
+
+// Probe implements [Prober].
+func (c *client) Probe(_ *Proxied, _ TransportKey, r *http.Request) (*http.Response, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return &http.Response{StatusCode: c.checks(indexOf(r)), Body: io.NopCloser(strings.NewReader("ready"))}, nil
+}
+
+// Changed implements [Prober].
+func (*client) Changed(string, bool) {}
+
+// Send implements [Transport].
+func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.Response, error) {
+	c.mu.Lock()
+	v := visit{upstream: indexOf(r), mode: c.modes[indexOf(r)]}
+	c.mu.Unlock()
+	defer func() { c.visits = append(c.visits, v) }()
+	if r.URL.Path == invalid {
+		v.mode = invalid
+		return nil, errors.New("invalid header field")
+	}
+	if a.Stage = http1.Connecting; v.mode == switchOff {
+		sleep(r.Context(), 3*time.Second)
+	}
+	if !v.seen() {
 		return nil, errors.New("no connection")
 	}
-	httptrace.ContextClientTrace(r.Context()).GotConn(httptrace.GotConnInfo{})
-	body, err := io.ReadAll(r.Body)
-	v.body = string(body)
-	res := &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(fmt.Sprint(i)))}
-	switch v.mode {
-	case hangs:
-		<-r.Context().Done()
-		return nil, context.Cause(r.Context())
-	case hangsUp:
-		return nil, io.EOF
-	case busy:
-		res.StatusCode = http.StatusServiceUnavailable
+	a.Stage = http1.Sent
+	body := r.Body
+	if r.URL.Path == hurried {
+		_, _ = io.ReadFull(body, make([]byte, 2))
+		return nil, io.ErrClosedPipe
 	}
-	return res, err
+	if v.mode == goesAway && a.Body != nil {
+		a.Body.Record()
+		_, _ = body.Read(make([]byte, 2))
+		var err error
+		if body, err = a.Body.Rewind(); err != nil {
+			return nil, err
+		}
+	}
+	data, err := io.ReadAll(body)
+	if v.body, v.whole = string(data), err == nil; err != nil {
+		return nil, err
+	}
+	if a.Stale = v.mode == stale && !a.Fresh; v.mode == hangsUp || a.Stale {
+		return nil, io.EOF
+	}
+	if v.mode == stale || v.mode == goesAway {
+		v.mode = responds
+	}
+	if (v.mode == hangs || r.URL.Path == report) && !sleep(r.Context(), time.Hour) {
+		return nil, context.Cause(r.Context())
+	}
+	return respond(r, v), nil
+}
+
+func respond(r *http.Request, v visit) *http.Response {
+	status, length, body := http.StatusOK, int64(-1), io.Reader(strings.NewReader(fmt.Sprint(v.upstream)))
+	switch {
+	case v.mode == busy, r.URL.Path == missing:
+		status = http.StatusServiceUnavailable
+	case v.mode == breaksOff:
+		body = io.MultiReader(body, iotest.ErrReader(io.ErrUnexpectedEOF))
+	case r.URL.Path == throttled:
+		status = http.StatusTooManyRequests
+	case r.URL.Path == download:
+		length, body = 3, &impatient{ctx: r.Context(), last: time.Now(), left: 3}
+	}
+	return &http.Response{StatusCode: status, ContentLength: length, Body: io.NopCloser(body)}
+}
+
+// impatient is a response body whose upstream gives up on a slow reader.
+type impatient struct {
+	ctx  context.Context //nolint:containedctx // of the request
+	last time.Time
+	left int
+}
+
+func (b *impatient) Read(p []byte) (int, error) {
+	switch {
+	case b.ctx.Err() != nil:
+		return 0, b.ctx.Err()
+	case time.Since(b.last) > time.Second:
+		return 0, io.ErrUnexpectedEOF
+	case b.left == 0:
+		return 0, io.EOF
+	}
+	b.last, b.left = time.Now(), b.left-1
+	return copy(p, "x"), nil
+}
+
+// sleep reports whether d has passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// trickle is an upload that pauses before each byte, and ends with err or normally.
+type trickle struct {
+	ctx    context.Context //nolint:containedctx // of the request
+	cut    chan struct{}
+	pauses []time.Duration
+	err    error
+}
+
+func (b *trickle) Read(p []byte) (int, error) {
+	if len(b.pauses) == 0 {
+		if b.err != nil {
+			return 0, b.err
+		}
+		return 0, io.EOF
+	}
+	select {
+	case <-time.After(b.pauses[0]):
+	case <-b.cut:
+		return 0, errors.New("i/o timeout")
+	case <-b.ctx.Done():
+		return 0, io.ErrUnexpectedEOF
+	}
+	b.pauses = b.pauses[1:]
+	return copy(p, "x"), nil
+}
+
+// upload sends a POST whose body has a byte after each pause, and ends with err unless that is nil.
+func (c *client) upload(ctx context.Context, path string, sized bool, err error, pauses ...time.Duration) {
+	c.cut = make(chan struct{})
+	r := httptest.NewRequestWithContext(ctx, http.MethodPost, path, &trickle{ctx, c.cut, pauses, err})
+	if sized {
+		r.ContentLength = int64(len(pauses))
+	}
+	c.serve(r)
 }

@@ -22,77 +22,49 @@ type TargetHealth struct {
 	Label string
 	// Address is the host:port that is dialed.
 	Address string
-	// Healthy is false while the upstream is skipped, or fails the service's health checks.
+	// Healthy is false while the upstream is skipped or ejected.
 	Healthy bool
+	// Ejected reports that it fails the service's health checks.
+	Ejected bool
 	// Error says why it is not healthy.
 	Error string
 	// Since is when it stopped being healthy, if that is known.
 	Since time.Time
 	// Requests counts those in flight.
 	Requests int
-	// Fails counts the failures since the last success, or those that passive checks remember if they are more.
+	// Counted is the number of failures that passive checks remember.
+	Counted int
+	// Fails counts the failures since the last success, or is Counted if that is more.
 	Fails int
 	// Failures counts all failed attempts.
 	Failures uint64
 }
 
-// Health reports the state of a service's upstreams on this node. It leaves Secrets empty.
-func (ps *Pools) Health(s *Service) Health {
+// Health reports the state of the service's upstreams on this node. It leaves Secrets empty.
+func (s *Service) Health() Health {
 	p := s.pool.Load()
-	checks := ps.checks(p)
-	h := Health{Checks: checks.Checks}
+	h := Health{Checks: s.settings.checks(), Upstreams: healthOf(p.targets)}
 	if err := p.lookupError(); err != nil {
 		h.Discovery = err.Error()
 	}
-	for i, t := range p.targets {
+	return h
+}
+
+// Health reports the state of the upstreams.
+func (p *Proxied) Health() Health { return Health{Upstreams: healthOf(p.Targets)} }
+
+func healthOf(targets []*Target) (all []TargetHealth) {
+	for _, t := range targets {
 		up := TargetHealth{URL: t.url, Address: t.Dial, Healthy: true}
-		var checked *TargetHealth
-		if i < len(checks.Upstreams) {
-			checked = &checks.Upstreams[i]
-		}
 		if t.health != nil {
-			t.health.describe(&up, checked)
+			t.health.describe(&up)
 		}
-		h.Upstreams = append(h.Upstreams, up)
+		all = append(all, up)
 	}
-	return h
-}
-
-// checks returns the results of the health checks of a service's own proxy, if it has one now.
-func (ps *Pools) checks(p *pool) Health {
-	proxies := ps.options.Load().Proxies
-	if p.proxied == nil || proxies == nil {
-		return Health{}
-	}
-	h, _ := proxies.Health(p.proxied) // it has just been replaced, or its failure has been logged
-	return h
-}
-
-// monitorInterval is how often the results of Caddy's health checks are read. It reports no changes of passive ones.
-const monitorInterval = time.Second
-
-// monitor logs the changes in the results of health checks.
-func (ps *Pools) monitor() {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	seen := map[*passiveHealth]bool{} // a canary's service shares its upstreams with the live one
-	for _, s := range ps.checked {
-		p := s.pool.Load()
-		for i, up := range ps.checks(p).Upstreams {
-			if u := p.targets[i].health; !seen[u] {
-				seen[u] = true
-				u.noteVerdict(up.Healthy)
-			}
-		}
-	}
-	if len(ps.checked) == 0 {
-		ps.timer = nil
-		return
-	}
-	ps.timer.Reset(monitorInterval)
+	return all
 }
 
 // Watched reports whether anything is known about the upstreams: they have been used, or are checked or discovered.
 func (s *Service) Watched() bool {
-	return s.Stats.used.Load() || s.checks || s.Resource.Discovery != ""
+	return s.Stats.used.Load() || s.settings.checks() != nil || s.Resource.Discovery != ""
 }

@@ -78,7 +78,7 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult) *pool {
 		fmt.Fprintln(dials, t.Dial)
 	}
 	if s.proxied != nil && len(p.targets) > 0 {
-		p.proxied = &Proxied{Key: sha256.Sum256(dials.Sum(s.proxied.Key[:])), Service: s.Resource, Targets: p.targets}
+		p.proxied = &Proxied{Key: sha256.Sum256(dials.Sum(s.proxied.Key[:])), Service: s.Resource, Targets: p.targets, Canary: s.canary != ""}
 	}
 	return p
 }

@@ -2,10 +2,10 @@ package upstream
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -15,7 +15,7 @@ import (
 // Options are the settings of [Pools] that a reload can change.
 type Options struct {
 	Proxies   Proxies     // nil: services with a `proxy` object are served like the others
-	Scripted  Forwarder   // for requests that scripts and mirrors make
+	Scripted  Forwarder   // for the requests of scripts, mirrors and health checks
 	Discover  bool        // enables the field `discovery` of services
 	Resolvers []string    // its DNS servers, as IP addresses with optional ports; empty for the system's
 	Tags      []string    // the value of X-DGate-Tags, or nil
@@ -29,16 +29,15 @@ type Pools struct {
 	Secrets Secrets           // set before the first request; may be nil
 	Traffic *traffic.Recorder // likewise
 
-	options      atomic.Pointer[Options]
-	tunnels      openTunnels
-	retryBuffers atomic.Int64 // bytes of request bodies that are buffered for retryOn
+	options  atomic.Pointer[Options]
+	tunnels  openTunnels
+	buffered atomic.Int64 // bytes of request bodies that are kept for retries
 
 	mu       sync.Mutex
 	services []*Service // those in use
-	health   map[healthKey]*passiveHealth
+	health   map[trackerKey]*tracker
 	lookups  map[lookupKey]*lookup
-	checked  []*Service  // those that may have health checks
-	timer    *time.Timer // of monitor; nil while checked is empty
+	starting []*checker // those that wait for their proxies
 	closed   bool
 }
 
@@ -49,6 +48,7 @@ func (ps *Pools) Configure(options Options) {
 	ps.bind(&options)
 	options.keep(ps.services)
 	ps.options.Store(&options)
+	ps.startChecks()
 }
 
 // Swap replaces the services in use. It calls publish while the proxies of both the old and the new ones exist.
@@ -61,6 +61,7 @@ func (ps *Pools) Swap(services []*Service, publish func()) {
 	options.keep(slices.Concat(before, services))
 	publish()
 	options.keep(services)
+	ps.startChecks()
 }
 
 // rediscovered puts the current results of all lookups in use.
@@ -69,6 +70,7 @@ func (ps *Pools) rediscovered() {
 	defer ps.mu.Unlock()
 	ps.bind(ps.options.Load())
 	ps.options.Load().keep(ps.services)
+	ps.startChecks()
 }
 
 // keep creates the proxies of some services, and retires all others.
@@ -91,7 +93,7 @@ func (ps *Pools) bind(options *Options) {
 		return
 	}
 	health, lookups := ps.health, ps.lookups
-	ps.health, ps.lookups, ps.checked = make(map[healthKey]*passiveHealth, len(health)), map[lookupKey]*lookup{}, nil
+	ps.health, ps.lookups = make(map[trackerKey]*tracker, len(health)), map[lookupKey]*lookup{}
 	for _, s := range ps.services {
 		ps.bindService(s, health, lookups, options)
 	}
@@ -100,13 +102,15 @@ func (ps *Pools) bind(options *Options) {
 			l.stop()
 		}
 	}
-	if ps.timer == nil && len(ps.checked) > 0 {
-		ps.timer = time.AfterFunc(monitorInterval, ps.monitor)
+	for key, h := range health {
+		if ps.health[key] == nil {
+			h.stopChecks()
+		}
 	}
 }
 
 // bindService replaces the pool of a service, unless it is up to date.
-func (ps *Pools) bindService(s *Service, oldHealth map[healthKey]*passiveHealth, oldLookups map[lookupKey]*lookup, options *Options) {
+func (ps *Pools) bindService(s *Service, oldHealth map[trackerKey]*tracker, oldLookups map[lookupKey]*lookup, options *Options) {
 	p := s.pool.Load()
 	var lookups []*lookup
 	var results []*lookupResult
@@ -125,30 +129,74 @@ func (ps *Pools) bindService(s *Service, oldHealth map[healthKey]*passiveHealth,
 		}
 		p = s.newPool(lookups, results)
 		for _, t := range p.targets {
-			key := healthKey{s.Resource.Namespace, s.Resource.Name, t.label(), t.Dial}
+			key := trackerKey{s.Resource.Namespace, s.Resource.Name, s.canary, t.label(), t.Dial}
 			if t.health = cmp.Or(ps.health[key], oldHealth[key]); t.health == nil {
-				t.health = &passiveHealth{key: key, logger: ps.log}
+				t.health = &tracker{key: key, logger: ps.log}
 			}
-			ps.health[key] = t.health
+			if ps.health[key] = t.health; s.canary != "" {
+				key.canary = ""
+				t.baseline = cmp.Or(ps.health[key], oldHealth[key])
+			}
 		}
 		s.pool.Store(p)
 	}
 	for _, t := range p.targets {
 		ps.health[t.health.key] = t.health
-	}
-	if p.proxied != nil && s.checks {
-		ps.checked = append(ps.checked, s)
+		ps.bindChecks(s, p, t)
 	}
 }
 
-// Close ends discovery and monitoring.
+// bindChecks prepares the health checks of a target. Their results are kept unless the proxy of the service has changed.
+func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
+	h, version := t.health, [32]byte{}
+	if s.proxied != nil {
+		version = s.proxied.Key
+	}
+	if h.version != version {
+		h.stopChecks()
+		h.forgetChecks()
+		h.version = version
+	}
+	if active := s.settings.HealthChecks.Active; active != nil {
+		if h.checker == nil {
+			h.checker = &checker{activeCheck: active, pools: ps, tracker: h}
+			ps.starting = append(ps.starting, h.checker)
+		}
+		h.checker.subject.Store(&subject{t, p.proxied})
+	}
+}
+
+// startChecks starts the new checkers. The caller holds mu.
+func (ps *Pools) startChecks() {
+	for _, c := range ps.starting {
+		if c.tracker.checker == c {
+			var ctx context.Context
+			ctx, c.stop = context.WithCancel(context.Background())
+			go c.run(ctx)
+		}
+	}
+	ps.starting = nil
+}
+
+// stopChecks ends the active checks. The caller holds Pools.mu.
+func (h *tracker) stopChecks() {
+	if h.checker != nil && h.checker.stop != nil {
+		h.checker.stop()
+	}
+	h.checker = nil
+}
+
+// Close ends discovery and health checks.
 func (ps *Pools) Close() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for _, l := range ps.lookups {
 		l.stop()
 	}
-	ps.closed, ps.checked = true, nil
+	for _, h := range ps.health {
+		h.stopChecks()
+	}
+	ps.closed = true
 }
 
 func (ps *Pools) log() *zap.Logger { return ps.options.Load().Logger }

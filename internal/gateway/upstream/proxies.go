@@ -10,6 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
+// Placeholder is the address of the only upstream that Caddy's reverse proxies see.
+const Placeholder = "dgate:0"
+
 // Proxies owns the reverse proxies of the services that have a `proxy` object.
 type Proxies interface {
 	// Try checks the `proxy` object of a service that is otherwise valid. An invalid field is a *resource.FieldError.
@@ -17,8 +20,6 @@ type Proxies interface {
 	// Keep creates the proxies of some services and retires all others, on which requests in flight finish. Calls do not
 	// overlap.
 	Keep([]*Proxied)
-	// Health returns the results of a service's health checks, in the order of its targets.
-	Health(*Proxied) (Health, error)
 }
 
 // Proxied is a service with an object `proxy`, compiled.
@@ -29,16 +30,8 @@ type Proxied struct {
 	Service *resource.Service
 	// Targets are its upstreams, in the order of its URLs. Equal keys have equal addresses.
 	Targets []*Target
-}
-
-// Overrides are the decisions that a `proxy` object takes over from the fields of its service.
-type Overrides struct {
-	// Retries: whether to try again is not up to the exchange.
-	Retries bool
-	// Timeout: how long to wait for response headers is not up to the exchange.
-	Timeout bool
-	// Host: the header is as the proxy has set it.
-	Host bool
+	// Canary reports that the service belongs to a candidate.
+	Canary bool
 }
 
 // newProxied returns nil for a service without a `proxy` object.
@@ -89,9 +82,6 @@ func (s *Service) beyond(t *Target) error {
 
 // Proxied is the service of the request if it has a proxy of its own, or nil.
 func (x *Exchange) Proxied() *Proxied { return x.pool.proxied }
-
-// Override leaves some decisions to the service's proxy.
-func (x *Exchange) Override(o Overrides) { x.overrides = o }
 
 // Dials returns the host:port of each upstream. If the service needs more than its addresses, beyond says what.
 func (s *Service) Dials(ctx context.Context) (dials []string, beyond error) {

@@ -3,9 +3,11 @@ package upstream
 import (
 	"encoding/json"
 	"maps"
+	"net/http"
 	"slices"
 	"sync/atomic"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -23,8 +25,19 @@ func (s *Service) ForReplay() *Service {
 	return &own
 }
 
-// FromFirst makes the exchange begin with its first upstream, regardless of round robin.
-func (x *Exchange) FromFirst() { x.turn = 0 }
+// Replay is [Exchange.RoundTrip] for a rehearsal. It gives respond the request for the first upstream, and makes no other
+// attempt.
+func (x *Exchange) Replay(req *http.Request, respond func(*http.Request) (*http.Response, error)) (*http.Response, error) {
+	x.take(x.targets[0], false)
+	res, err := respond(x.request(req.Context(), req, false))
+	if err != nil {
+		err = x.describe(err)
+		x.conclude(verdict{outcome: tail.Upstream, fault: &Fault{URL: x.target.label(), Err: err}})
+		return nil, err
+	}
+	x.conclude(x.judgeStatus(res.StatusCode))
+	return res, x.modify(res)
+}
 
 // Upstreams are the addresses that the exchange can choose from.
 func (x *Exchange) Upstreams() []string {

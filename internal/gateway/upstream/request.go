@@ -1,14 +1,11 @@
 package upstream
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"go.opentelemetry.io/otel/propagation"
 
@@ -16,33 +13,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// UpstreamRequest begins an attempt, and returns its request for the selected target. It modifies the header of req. The
-// context is ctx, bounded by the service's timeouts.
-func (x *Exchange) UpstreamRequest(ctx context.Context, req *http.Request) *http.Request {
+// request returns the request for the selected target. It modifies the header of req.
+func (x *Exchange) request(ctx context.Context, req *http.Request, ownHost bool) *http.Request {
 	svc, t := x.Service.Resource, x.target
-	limit := time.Duration(svc.RequestTimeout)
-	if x.overrides.Timeout {
-		limit = 0
-	}
-	x.begin(ctx, limit)
-	x.follow()
-	out := req.WithContext(x.ctx)
+	out := req.WithContext(ctx)
 	out.URL = x.url(t, req.URL)
-	x.content = nil
-	if x.retry != nil && x.retry.body != nil && hasContent(req, nil) {
-		out.Body = io.NopCloser(bytes.NewReader(x.retry.body))
-	} else if x.timer != nil && req.GetBody == nil && hasContent(req, nil) { // with GetBody, it is in memory
-		out.Body = watchedBody{req.Body, x.timer}
-	}
-	if req.ContentLength < 0 && req.Body != nil && idempotent(req.Method) {
-		x.content = &content{ReadCloser: out.Body}
-		out.Body = x.content
-	}
 	if x.Get {
 		out.Method = http.MethodGet
 	}
 	switch {
-	case x.overrides.Host: // it is as wanted
+	case ownHost:
 	case x.Host != "":
 		out.Host = x.Host
 	case !x.PreserveHost:
@@ -60,8 +40,12 @@ func (x *Exchange) UpstreamRequest(ctx context.Context, req *http.Request) *http
 	if auth := x.Service.auth; auth != nil && auth.credential.Secret != "" && !t.Transport.Scripted {
 		delete(h, auth.credential.HeaderName())
 	}
-	if x.span != nil && h["Traceparent"] != nil { // Caddy has asked for it to be passed on
-		propagation.TraceContext{}.Inject(x.ctx, propagation.HeaderCarrier(h))
+	if x.Traced && h["Traceparent"] != nil { // Caddy has asked for it to be passed on
+		propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(h))
+	}
+	if upgrade := h["Upgrade"]; len(upgrade) == 1 && upgrade[0] == "h2c" && (t.Transport.TLS || t.Transport.HTTP2) { // HTTP/2 rejects the offer
+		delete(h, "Upgrade")
+		delete(h, "Connection")
 	}
 	if x.Readable {
 		httpmsg.AcceptReadable(h)

@@ -9,66 +9,54 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/http1"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 const (
-	// maxRetryBuffers bounds the bytes of request bodies that a gateway buffers for retryOn at one time.
-	maxRetryBuffers = 256 << 20
 	// readAhead is how much of a held response is read at once. For most, that frees the connection.
 	readAhead = 64 << 10
+	// tryInterval is Caddy's default for try_interval.
+	tryInterval = 250 * time.Millisecond
 )
 
-// statusRetry is the state of a request to a service with retryOn.
-type statusRetry struct {
-	body      []byte // of the request; nil if it is not buffered
-	reserved  int64  // of the gateway's retryBuffers
-	responded []*Target
-	held      *heldResponse // the last response with a status of retryOn
-	uncertain bool          // a later attempt has failed, and may have had an effect
-	falling   bool          // no other response will come
+// errNoUpstream is the error of a request for which all upstreams fail their health checks, or are full.
+var errNoUpstream = errors.New("no upstreams available")
+
+// RoundTrip makes the attempts of a request, and returns the response for the client after the hooks have seen it. It
+// modifies the header of req. An error is final.
+func (x *Exchange) RoundTrip(req *http.Request, via *Via) (*http.Response, error) {
+	x.body = newRequestBody(req, &x.pools.buffered)
+	if limit := x.bufferLimit(req, via); x.body != nil && limit > 0 {
+		x.body.buffer(limit)
+	}
+	res, err := x.attempts(req, via)
+	x.body.commit()
+	x.countSuspects(err == nil)
+	if err == nil {
+		err = x.deliver(res)
+	}
+	if x.err = err; err != nil {
+		return nil, err
+	}
+	return res, nil
 }
 
-// heldResponse is a response that the client gets unless a later attempt has another.
-type heldResponse struct {
-	res    *http.Response
-	target *Target
-	cancel context.CancelCauseFunc // of its attempt, or nil
-}
-
-func (s *statusRetry) fallingBack() bool { return s != nil && s.falling }
-
-// drop releases the held response.
-func (s *statusRetry) drop() {
-	if s == nil || s.held == nil {
-		return
+// bufferLimit returns how much of a body to read before the first attempt. With retryOn, it may go to several upstreams.
+func (x *Exchange) bufferLimit(r *http.Request, via *Via) (limit int64) {
+	if via.Gather && r.ContentLength > 0 && r.ContentLength <= http1.SmallBody {
+		limit = http1.SmallBody
 	}
-	s.held.res.Body.Close() //nolint:errcheck // the response is discarded
-	if s.held.cancel != nil {
-		s.held.cancel(context.Canceled)
+	if len(x.Service.Resource.RetryOn) > 0 && len(x.targets) > 1 && !mayBeDuplex(r) {
+		if most := x.pools.options.Load().MaxBody; r.ContentLength <= most {
+			return max(limit, most)
+		}
 	}
-	s.held = nil
-}
-
-// buffer reads the body of r into memory, so that it can be sent to several upstreams. One that is too large or that
-// may be a two-way stream is left to be sent once, as is one that cannot be read.
-func (x *Exchange) buffer(r *http.Request) {
-	limit := x.pools.options.Load().MaxBody
-	if !hasContent(r, nil) || r.ContentLength > limit || mayBeDuplex(r) {
-		return
-	}
-	src := &reservingReader{Reader: r.Body, limit: limit, own: &x.retry.reserved, all: &x.pools.retryBuffers}
-	data, err := io.ReadAll(src)
-	switch {
-	case err == nil:
-		x.retry.body = data
-		r.Body = joinedBody{bytes.NewReader(data), r.Body}
-		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
-	case errors.Is(err, errBufferFull):
-		r.Body = joinedBody{io.MultiReader(bytes.NewReader(data), r.Body), r.Body}
-	default:
-		r.Body = joinedBody{io.MultiReader(bytes.NewReader(data), failedReader{err}), r.Body}
-	}
+	return limit
 }
 
 // mayBeDuplex reports whether the client may wait for the response before it ends the request.
@@ -78,45 +66,203 @@ func mayBeDuplex(r *http.Request) bool {
 		r.ContentLength < 0 && (strings.HasPrefix(kind, "application/grpc") || strings.HasPrefix(kind, "application/connect+"))
 }
 
-var errBufferFull = errors.New("the body is too large to buffer")
-
-// reservingReader counts bytes as they arrive, and stops at the limit of the request or of the gateway.
-type reservingReader struct {
-	io.Reader
-	limit int64
-	own   *int64
-	all   *atomic.Int64
-}
-
-// Read implements [io.Reader].
-func (r *reservingReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	*r.own += int64(n)
-	if all := r.all.Add(int64(n)); err == nil && (*r.own > r.limit || all > max(maxRetryBuffers, r.limit)) {
-		err = errBufferFull
+// attempts is the only loop that sends a request again.
+func (x *Exchange) attempts(req *http.Request, via *Via) (*http.Response, error) {
+	ctx := req.Context()
+	if upload := x.timeouts.upload.progress(); upload.err != nil { // while it was buffered
+		v, _ := judgeUpload(ctx, upload)
+		x.conclude(v)
+		return nil, upload.err
 	}
-	return n, err
+	var failure error
+	for again := true; again; again = again && x.pause(ctx) {
+		if !x.choose(via.Picker) {
+			again = x.Service.settings.ownRetries() && x.withinOwnLimits()
+			continue
+		}
+		res, moveOn, err := x.send(req, via)
+		switch {
+		case err != nil:
+			again, failure = x.failed(req, err)
+		case moveOn:
+			x.hold(res)
+		default:
+			x.held.drop()
+			return res, nil
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+		failure = cmp.Or(failure, context.Cause(ctx))
+	case x.target != nil && x.Attempts.Outcome != tail.Gateway && x.timeouts.upload.progress().err == nil && x.timeouts.overdue():
+		failure = x.describe(errTotalTimeout)
+		x.conclude(verdict{outcome: tail.Upstream})
+	case x.held != nil:
+		return x.resume(), nil
+	case failure == nil:
+		failure = &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: errNoUpstream}
+		x.conclude(verdict{outcome: tail.Upstream, fault: &Fault{Err: errNoUpstream}})
+	}
+	return nil, failure
 }
 
-// joinedBody reads from one place and closes another.
-type joinedBody struct {
-	io.Reader
-	io.Closer
+// failed ends an attempt without a response. It reports whether another may follow, and returns the error of the request.
+func (x *Exchange) failed(req *http.Request, err error) (again bool, _ error) {
+	if x.Attempts.OnResult != nil {
+		x.Attempts.OnResult(nil, err)
+	}
+	v, failure := x.judgeFailure(req.Context(), err)
+	if v.status == http.StatusBadGateway {
+		x.Service.Stats.Failures.Add(1)
+	}
+	x.record(v)
+	x.release()
+	seen := x.Stage >= http1.Connected
+	if seen && !idempotent(req.Method) { // an earlier response would hide that the request may have had an effect
+		x.held.drop()
+		x.held = nil
+	}
+	x.tried = append(x.tried, x.target)
+	if v.outcome != tail.Upstream || !x.body.rewinds() {
+		return false, failure
+	}
+	if x.Stale && !x.fresh && isSafe(req.Method) && x.body.empty() && x.resend(max(x.maxResends(), 1)) {
+		// A sticky session stays where it is, unless that would take the only retry.
+		x.fresh, x.same = true, int(x.Attempts.resent) != x.maxResends() || len(x.targets) == 1
+		return true, failure
+	}
+	if x.Service.settings.ownRetries() {
+		return x.withinOwnLimits() && (!seen || req.Method == http.MethodGet && x.resend(x.maxResends())), failure
+	}
+	if !seen {
+		x.done = append(x.done, x.withAddress(x.target.Dial)...)
+		if x.hasNext() || !errors.Is(err, errTimeout) {
+			return x.hasNext(), failure
+		}
+		x.done = slices.DeleteFunc(x.done, func(t *Target) bool { return t == x.target }) // there is no other, and it may only be slow
+	}
+	return idempotent(req.Method) && x.body.empty() && x.hasNext() && x.resend(x.maxResends()), failure
 }
 
-type failedReader struct{ err error }
-
-// Read implements [io.Reader].
-func (r failedReader) Read([]byte) (int, error) { return 0, r.err }
-
-func (x *Exchange) retriesOn(res *http.Response) bool {
-	return x.retry != nil && slices.Contains(x.Service.Resource.RetryOn, res.StatusCode)
+// withAddress returns the targets that are dialed at an address.
+func (x *Exchange) withAddress(dial string) []*Target {
+	return slices.DeleteFunc(slices.Clone(x.targets), func(t *Target) bool { return t.Dial != dial })
 }
 
-// mayMoveOn reports whether req can be sent to another upstream than the one that has just responded.
-func (x *Exchange) mayMoveOn(req *http.Request) bool {
-	x.retry.responded = append(x.retry.responded, x.target)
-	return x.hasNext() && (x.retry.body != nil || !hasContent(req, x.content))
+// maxResends is how often a request may be repeated after an upstream may have seen it.
+func (x *Exchange) maxResends() int {
+	switch lb := &x.Service.settings.LoadBalancing; {
+	case lb.Retries != nil && *lb.Retries > 0:
+		return *lb.Retries
+	case lb.TryDuration != nil && *lb.TryDuration > 0:
+		return resource.MaxRetries
+	case x.Service.settings.ownRetries():
+		return 0
+	}
+	return x.Service.Resource.Retries
+}
+
+// resend counts a repetition, unless the request has had most of them, at this service or others.
+func (x *Exchange) resend(most int) bool {
+	if int(x.Attempts.resent) >= most {
+		return false
+	}
+	x.Attempts.resent++
+	return true
+}
+
+// withinOwnLimits reports whether retries and try_duration of load_balancing allow another attempt of any kind.
+func (x *Exchange) withinOwnLimits() bool {
+	lb := &x.Service.settings.LoadBalancing
+	counted, timed := lb.Retries != nil && *lb.Retries > 0, lb.TryDuration != nil && *lb.TryDuration > 0
+	return (counted || timed) && (!counted || x.retries < *lb.Retries) &&
+		(!timed || time.Since(x.timeouts.upload.progress().after(x.started)) < time.Duration(*lb.TryDuration))
+}
+
+// pause waits before another attempt, and reports whether there is still time for it.
+func (x *Exchange) pause(ctx context.Context) bool {
+	lb := &x.Service.settings.LoadBalancing
+	pause := time.Duration(lb.TryInterval)
+	switch {
+	case x.same:
+		pause = 0
+	case !x.Service.settings.ownRetries():
+		pause += time.Duration(x.Service.Resource.RetryTimeout)
+	case pause == 0 && lb.TryDuration != nil && *lb.TryDuration > 0:
+		pause = tryInterval
+	}
+	if deadline, ok := x.timeouts.deadline(); ok {
+		pause = min(pause, time.Until(deadline))
+	}
+	if pause > 0 {
+		timer := time.NewTimer(pause)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+	}
+	if ctx.Err() != nil || x.timeouts.overdue() {
+		return false
+	}
+	if !x.same {
+		x.retries++
+	}
+	return true
+}
+
+// idempotent reports whether a request without content may be sent again after the upstream may have seen it.
+func idempotent(method string) bool {
+	return method == http.MethodPut || method == http.MethodDelete || isSafe(method) && method != http.MethodTrace
+}
+
+// isSafe reports whether a method is safe, as RFC 9110, 9.2.1 defines it.
+func isSafe(method string) bool {
+	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions || method == http.MethodTrace
+}
+
+func (x *Exchange) retriesOn(status int) bool {
+	return slices.Contains(x.Service.Resource.RetryOn, status)
+}
+
+// mayMoveOn reports whether the request can be sent to another upstream than the one that has just responded.
+func (x *Exchange) mayMoveOn() bool {
+	x.done = append(x.done, x.target)
+	_, whole := x.body.whole()
+	return whole && x.hasNext() && (!x.Service.settings.ownRetries() || x.withinOwnLimits())
+}
+
+// heldResponse is a response with a status of retryOn. The client gets it unless a later attempt has another.
+type heldResponse struct {
+	attempt
+	res     *http.Response
+	outcome tail.Outcome
+}
+
+// hold ends the current attempt, and keeps its response.
+func (x *Exchange) hold(res *http.Response) {
+	x.record(x.judgeStatus(res.StatusCode))
+	x.unreserve()
+	x.held.drop()
+	x.held = &heldResponse{attempt: x.attempt, res: res, outcome: x.Attempts.Outcome}
+	x.watchdog = nil
+}
+
+// resume makes the held response that of the current attempt.
+func (x *Exchange) resume() *http.Response {
+	held := x.held
+	x.attempt, x.held = held.attempt, nil
+	x.Attempts.target = held.target
+	x.conclude(verdict{outcome: held.outcome})
+	return held.res
+}
+
+// drop discards the response. It may be called again.
+func (h *heldResponse) drop() {
+	if h != nil {
+		h.res.Body.Close() //nolint:errcheck // the response is discarded
+		h.release()
+	}
 }
 
 // prefetch reads the start of a body into memory.
@@ -126,42 +272,13 @@ func prefetch(res *http.Response) {
 	if err != nil || len(data) < readAhead {
 		rest = failedReader{cmp.Or(err, io.EOF)}
 	}
-	res.Body = joinedBody{io.MultiReader(bytes.NewReader(data), rest), res.Body}
+	res.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(data), rest), res.Body}
 }
 
-// hold keeps the response of the current attempt, and ends the attempt.
-func (x *Exchange) hold(res *http.Response) {
-	x.retry.drop()
-	x.retry.held, x.retry.uncertain = &heldResponse{res: res, target: x.target, cancel: x.cancel}, false
-	x.cancel = nil
-	x.release()
-}
+type failedReader struct{ err error }
 
-// fallBack is called when forwarding r has failed. It reports whether to forward r once more, which then yields the
-// held response. That response would mislead a client whose request may have had an effect elsewhere.
-func (x *Exchange) fallBack(r *http.Request) bool {
-	s := x.retry
-	if s == nil || s.held == nil || s.uncertain || errors.Is(x.err, errTotalTimeout) || r.Context().Err() != nil {
-		return false
-	}
-	if s.body != nil {
-		r.Body = joinedBody{bytes.NewReader(s.body), r.Body}
-	}
-	s.falling, x.err = true, nil
-	return true
-}
-
-// Intercept returns the result of an attempt that must not be sent: the held response, or the end of totalTimeout.
-// Both results are nil for all others.
-func (x *Exchange) Intercept() (*http.Response, error) {
-	if x.retry.fallingBack() {
-		held := x.retry.held
-		x.retry.held, x.retry.falling, x.cancel = nil, false, held.cancel
-		return held.res, x.received(held.res)
-	}
-	if x.overdue() {
-		x.err = errTotalTimeout
-		return nil, x.err
-	}
-	return nil, nil
-}
+// Read implements [io.Reader].
+func (r failedReader) Read([]byte) (int, error) { return 0, r.err }

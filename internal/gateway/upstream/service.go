@@ -1,7 +1,6 @@
 package upstream
 
 import (
-	"bytes"
 	"crypto/tls"
 	"fmt"
 	"math"
@@ -36,8 +35,9 @@ type Target struct {
 	origin      string // host:port of that URL
 	path, query string // escaped; appended to, and merged with, the request's
 	priority    int
-	health      *passiveHealth // nil: it is not tracked
-	auth        *serviceAuth   // nil: it gets no credentials
+	health      *tracker     // nil: it is not tracked
+	baseline    *tracker     // of the same upstream, if the service is that of a canary; may be nil
+	auth        *serviceAuth // nil: it gets no credentials
 }
 
 // label is the URL without its query, or the origin of one that a script has chosen.
@@ -47,15 +47,6 @@ func (t *Target) label() string {
 	}
 	label, _, _ := strings.Cut(t.url, "?")
 	return label
-}
-
-func (t *Target) skipped() bool { return t.health != nil && t.health.skipped.Load() }
-
-// Checked records the result of an active health check, and whether that connected to the target's own address.
-func (t *Target) Checked(result string, connected bool) {
-	if t.health != nil {
-		t.health.noteCheck(result, connected)
-	}
 }
 
 // TransportKey is equal for targets that can share a connection pool.
@@ -72,6 +63,8 @@ type TransportKey struct {
 	Named bool
 	// Scripted targets were chosen by a script and not by the service: they are under the rules of fetch.
 	Scripted bool
+	// GRPC is set for gRPC calls, whose servers close connections that are pinged often.
+	GRPC bool
 	// ServerName is the name that the certificate of a discovered address must have.
 	ServerName string
 	// Certificate is the client certificate, or nil.
@@ -87,7 +80,8 @@ type Service struct {
 	pool      *atomic.Pointer[pool]
 	auth      *serviceAuth
 	resolvers []string // of its `proxy` object
-	checks    bool     // whether that may have health checks
+	settings  settings // likewise
+	canary    string   // the ID of the candidate that it belongs to, or ""
 	replayed  bool     // it belongs to a rehearsal, which has one recorded response
 	Stats     *Stats
 
@@ -99,7 +93,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	s := &Service{
 		Resource: res, turn: new(atomic.Uint32), pool: new(atomic.Pointer[pool]), Stats: new(Stats),
 		namespace: []string{res.Namespace}, name: []string{res.Name},
-		auth: newServiceAuth(res), checks: bytes.Contains(res.Proxy, []byte(`"health_checks"`)),
+		auth: newServiceAuth(res), settings: parseSettings(res.Proxy),
 	}
 	if res.Discovery != "" {
 		s.resolvers = resource.Resolvers(res)

@@ -105,7 +105,7 @@ func (t *tunnel) carry(ctx context.Context) {
 
 // listen copies from the upstream to the client.
 func (t *tunnel) listen() error {
-	conn, ok := t.x.conn.(*net.TCPConn)
+	conn, ok := t.x.Conn.(*net.TCPConn)
 	if !ok {
 		return passAny(t.client, t.upstream)
 	}

@@ -55,8 +55,8 @@ func (t *tunnel) goAway(late time.Time) {
 	say := func(to io.Writer, frame ...byte) { _, _ = to.Write(frame) } // whether it arrives does not matter
 	_ = t.client.SetWriteDeadline(late)
 	say(t.client, closes, 2, high, low)
-	if t.x.conn != nil {
-		_ = t.x.conn.SetWriteDeadline(late)
+	if t.x.Conn != nil {
+		_ = t.x.Conn.SetWriteDeadline(late)
 	}
 	say(t.upstream, closes, masked|2, mask[0], mask[1], mask[2], mask[3], high^mask[0], low^mask[1])
 }

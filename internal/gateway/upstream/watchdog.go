@@ -1,67 +1,112 @@
 package upstream
 
 import (
-	"io"
+	"context"
 	"sync"
 	"time"
 )
 
-// watchdog ends an attempt that waits too long for the response headers. Each part of an upload starts the wait
-// again, so the speed of a client does not count against the upstream.
+// Why an attempt was ended.
+var (
+	errTimeout      error = timeoutError("requestTimeout")
+	errTotalTimeout error = timeoutError("totalTimeout")
+)
+
+// timeoutError is the name of the field whose time has passed.
+type timeoutError string
+
+func (e timeoutError) Error() string { return "no response headers within " + string(e) }
+func (timeoutError) Timeout() bool   { return true }
+func (timeoutError) Temporary() bool { return true }
+
+// timeouts bound the wait for response headers. Each part of an upload starts them again, so the speed of a client does
+// not count against the upstream.
+type timeouts struct {
+	attempt time.Duration // 0 for none
+	total   time.Duration // what was left of totalTimeout at since, or 0 for none
+	since   time.Time
+	upload  *upload
+}
+
+// deadline returns the end of totalTimeout, and whether there is one.
+func (t *timeouts) deadline() (time.Time, bool) {
+	if t.total == 0 {
+		return time.Time{}, false
+	}
+	return t.upload.progress().after(t.since).Add(t.total), true
+}
+
+// overdue reports whether totalTimeout has passed.
+func (t *timeouts) overdue() bool {
+	deadline, ok := t.deadline()
+	return ok && !time.Now().Before(deadline)
+}
+
+// due returns when an attempt times out, and with which error. One of the limits must be set.
+func (t *timeouts) due(began time.Time) (time.Time, error) {
+	own := t.upload.progress().after(began).Add(t.attempt)
+	if deadline, ok := t.deadline(); ok && (t.attempt == 0 || !own.Before(deadline)) {
+		return deadline, errTotalTimeout
+	}
+	return own, errTimeout
+}
+
+// watchdog cancels an attempt that has timed out.
 type watchdog struct {
-	limit time.Duration
+	timeouts *timeouts
+	began    time.Time
+	cancel   context.CancelCauseFunc
 
 	mu      sync.Mutex
 	timer   *time.Timer
-	over    bool // it has fired, or has been stopped
-	fired   bool
-	reading bool // from the client; once it is over, this stays as it was
+	stopped bool
+	err     error // set when it fires
 }
 
-// startWatchdog calls fire after limit, unless it is stopped.
-func startWatchdog(limit time.Duration, fire func()) *watchdog {
-	w := &watchdog{limit: limit}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.timer = time.AfterFunc(limit, func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if !w.over {
-			w.over, w.fired = true, true
-			fire()
-		}
-	})
-	return w
-}
-
-// stop reports whether it has fired, and whether that was while it waited for the client.
-func (w *watchdog) stop() (fired, stalled bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.timer.Stop()
-	w.over = true
-	return w.fired, w.fired && w.reading
-}
-
-// progress starts the wait again.
-func (w *watchdog) progress(reading bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.over {
-		w.reading = reading
-		w.timer.Reset(w.limit)
+// watch returns the context of an attempt, and its watchdog or nil.
+func (t *timeouts) watch(ctx context.Context, began time.Time) (context.Context, *watchdog) {
+	if t.attempt == 0 && t.total == 0 {
+		return ctx, nil
 	}
+	if deadline, ok := t.deadline(); ok { // an upload does not give back the time of earlier attempts
+		t.since, t.total = began, max(deadline.Sub(began), 1)
+	}
+	w := &watchdog{timeouts: t, began: began}
+	ctx, w.cancel = context.WithCancelCause(ctx)
+	due, _ := t.due(began)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer = time.AfterFunc(due.Sub(began), w.check)
+	return ctx, w
 }
 
-// watchedBody is the body of an upload.
-type watchedBody struct {
-	io.ReadCloser
-	watchdog *watchdog
+func (w *watchdog) check() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped {
+		return
+	}
+	due, err := w.timeouts.due(w.began)
+	if upload := w.timeouts.upload; upload.progress().waiting {
+		due = upload.stallsAt()
+	}
+	if left := time.Until(due); left > 0 {
+		w.timer.Reset(left)
+		return
+	}
+	w.err = err
+	w.timeouts.upload.cutIfStalled()
+	w.cancel(err)
 }
 
-// Read implements [io.Reader].
-func (b watchedBody) Read(p []byte) (int, error) {
-	b.watchdog.progress(true)
-	defer b.watchdog.progress(false)
-	return b.ReadCloser.Read(p)
+// stop returns the timeout, if it has fired. The context stays valid for the response body.
+func (w *watchdog) stop() error {
+	if w == nil {
+		return nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stopped = true
+	w.timer.Stop()
+	return w.err
 }

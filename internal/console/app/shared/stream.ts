@@ -13,6 +13,8 @@ export interface Seen {
   host?: string;
   path?: string;
   status?: number;
+  /** `success`, or whose fault it was. */
+  outcome?: string;
   took?: number;
   steps?: { name: string; took: number }[];
   service?: string;

@@ -47,6 +47,7 @@ export function requestPanel(seen: Seen, close: () => void): HTMLElement {
     facts([
       ["Status", h("span", { class: statusClass(seen.status!) }, seen.status)],
       ["Reason", seen.reason],
+      ["Outcome", seen.outcome],
       ["Policy", seen.policy],
       ["Consumer", seen.consumer && link(["consumer", namespace, seen.consumer], seen.consumer)],
       ["User", seen.user],

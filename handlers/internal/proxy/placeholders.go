@@ -7,21 +7,20 @@ import (
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// proxyPlaceholders computes {http.reverse_proxy.*} on demand for a request on the fast path.
+// proxyPlaceholders computes {http.reverse_proxy.*} on demand.
 type proxyPlaceholders struct {
-	target          string
-	requests, fails int // the target's counts before this request
-	maxRequests     int
-	retries         int
-	status          int
-	reason          string
-	header          http.Header
-	began           time.Time
-	latency         time.Duration // until the response header arrived
-	copied          time.Duration // until the response body was copied
-	took            time.Duration // including all attempts
+	x       *upstream.Exchange
+	status  int
+	reason  string
+	header  http.Header
+	began   time.Time
+	latency time.Duration // until the response header arrived
+	copied  time.Duration // until the response body was copied
+	took    time.Duration // including all attempts
 }
 
 const proxyPrefix = "http.reverse_proxy."
@@ -45,7 +44,7 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 	case "status_text":
 		return p.reason, p.status != 0
 	case "retries":
-		return p.retries, p.took != 0
+		return p.x.Progress().Retries, p.took != 0
 	case "duration":
 		return p.took, p.took != 0
 	case "duration_ms":
@@ -55,8 +54,9 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 }
 
 func (p *proxyPlaceholders) upstream(key string) (any, bool) {
-	address, err := caddy.ParseNetworkAddress(p.target)
-	if err != nil || p.target == "" { // no upstream was available
+	attempt := p.x.Progress()
+	address, err := caddy.ParseNetworkAddress(attempt.Address)
+	if err != nil || attempt.Address == "" { // no upstream was available
 		return nil, false
 	}
 	port := strconv.Itoa(int(address.StartPort))
@@ -70,11 +70,11 @@ func (p *proxyPlaceholders) upstream(key string) (any, bool) {
 	case "port":
 		return port, true
 	case "requests":
-		return p.requests, true
+		return attempt.Requests, true
 	case "max_requests":
-		return p.maxRequests, true
+		return attempt.MaxRequests, true
 	case "fails":
-		return p.fails, true
+		return attempt.Fails, true
 	case "latency":
 		return p.latency, p.status != 0
 	case "latency_ms":

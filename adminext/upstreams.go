@@ -1,0 +1,81 @@
+package adminext
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+)
+
+const upstreamsPath = "/reverse_proxy/upstreams"
+
+// upstreamStatus is an entry of Caddy's list of upstreams.
+type upstreamStatus struct {
+	Address  string `json:"address"`
+	Requests int    `json:"num_requests"`
+	Fails    int    `json:"fails"`
+}
+
+// upstreamsRoutes adds the upstreams of services to Caddy's list. The pattern has a method, and so wins over Caddy's own.
+// Sharing Caddy's counters instead would let a service and a reverse proxy eject each other's upstreams.
+func upstreamsRoutes() []caddy.AdminRoute {
+	info, err := caddy.GetModule("admin.api.reverse_proxy")
+	if err != nil {
+		return nil
+	}
+	router, _ := info.New().(caddy.AdminRouter)
+	for _, route := range router.Routes() {
+		if route.Pattern == upstreamsPath {
+			return []caddy.AdminRoute{{Pattern: "GET " + upstreamsPath, Handler: caddy.AdminHandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+				return serveUpstreams(w, r, route.Handler)
+			})}}
+		}
+	}
+	return nil
+}
+
+func serveUpstreams(w http.ResponseWriter, r *http.Request, caddys caddy.AdminHandler) error {
+	var body bytes.Buffer
+	if err := caddys.ServeHTTP(&httpwriter.Recorder{Discard: httpwriter.Discard(w.Header()), Body: &body}, r); err != nil {
+		return err
+	}
+	var list []upstreamStatus
+	if err := json.Unmarshal(body.Bytes(), &list); err != nil {
+		return err
+	}
+	list = slices.DeleteFunc(list, func(up upstreamStatus) bool { return up.Address == upstream.Placeholder })
+	own := serviceUpstreams()
+	for i, up := range list {
+		list[i].Requests += own[up.Address].Requests
+		list[i].Fails += own[up.Address].Fails
+		delete(own, up.Address)
+	}
+	for _, address := range slices.Sorted(maps.Keys(own)) {
+		list = append(list, own[address])
+	}
+	return json.NewEncoder(w).Encode(list)
+}
+
+// serviceUpstreams sums the counters of all services by address.
+func serviceUpstreams() map[string]upstreamStatus {
+	all := map[string]upstreamStatus{}
+	active := caddy.ActiveContext()
+	if active.Context == nil {
+		return all
+	}
+	found, _ := active.AppIfConfigured("dgate")
+	if app, ok := found.(interface{ Gateway() *gateway.Gateway }); ok {
+		for up := range app.Gateway().Addresses() {
+			sum := all[up.Address]
+			all[up.Address] = upstreamStatus{up.Address, sum.Requests + up.Requests, sum.Fails + up.Counted}
+		}
+	}
+	return all
+}

@@ -1,0 +1,73 @@
+package proxy
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptrace"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+)
+
+// viaExchange is the selection policy and the transport of a Caddy reverse proxy. That prepares a request and copies its
+// response, but sees one round trip to one placeholder upstream, behind which the exchange makes its attempts.
+type viaExchange struct{}
+
+type callKey struct{}
+
+// useExchange sets up a reverse proxy before it is provisioned.
+func useExchange(h *reverseproxy.Handler) {
+	h.Transport, h.LoadBalancing = viaExchange{}, &reverseproxy.LoadBalancing{SelectionPolicy: viaExchange{}}
+	h.TransportRaw, h.HealthChecks = nil, nil
+}
+
+// serveWith proxies the request of a call with a reverse proxy. An error means that nothing was written.
+func (c *call) serveWith(h *reverseproxy.Handler, r *http.Request) error {
+	ctx := r.Context()
+	defer func() {
+		if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok { // Caddy's values count all attempts as one
+			repl.Delete(proxyPrefix + "retries")
+			repl.DeleteByPrefix(proxyPrefix + "upstream.latency")
+		}
+		c.end()
+	}()
+	return request.WithStatus(allProxies.serve(h, c.w, r.WithContext(context.WithValue(ctx, callKey{}, c))))
+}
+
+// Select implements [reverseproxy.Selector].
+func (viaExchange) Select(_ reverseproxy.UpstreamPool, r *http.Request, _ http.ResponseWriter) *reverseproxy.Upstream {
+	r.Context().Value(callKey{}).(*call).out.Header = r.Header
+	return &reverseproxy.Upstream{Dial: upstream.Placeholder, Host: new(reverseproxy.Host)}
+}
+
+// RoundTrip implements [http.RoundTripper].
+func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
+	ctx := r.Context()
+	c := ctx.Value(callKey{}).(*call)
+	if trace := httptrace.ContextClientTrace(ctx); trace != nil {
+		c.via.Interim = trace.Got1xxResponse
+	}
+	if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
+		repl.DeleteByPrefix(proxyPrefix + "upstream.") // those of the placeholder
+	}
+	res, err := c.roundTrip(r.WithContext(c.out.Context())) // Caddy's transport would dial the address in ctx
+	if info, ok := reverseproxy.GetDialInfo(ctx); ok {
+		info.Upstream.Dial = c.x.Progress().Address // for Caddy's log
+	}
+	if err != nil {
+		return nil, hiddenError{err}
+	}
+	return res, nil
+}
+
+// hiddenError keeps Caddy from examining the cause of a failure: it would respond by itself to a client that has left. The
+// exchange returns the cause.
+type hiddenError struct{ error }
+
+var (
+	_ reverseproxy.Selector = viaExchange{}
+	_ http.RoundTripper     = viaExchange{}
+)

@@ -1,0 +1,60 @@
+package request
+
+import (
+	"net/http"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+// Conclude decides the outcome of a request that has ended with err, which may be nil, and stores it in the state. It
+// returns the status that the request counts as. scripted reports whether its route runs modules.
+func (s *State) Conclude(w *Writer, err error, scripted bool) (status int) {
+	s.Result, status = s.conclude(w, err, scripted)
+	return status
+}
+
+func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int) {
+	status, proxied := w.FinalStatus(err), int(s.Attempts.Status)
+	aborted, left := !w.Complete && err == nil, w.Request.Context().Err() != nil
+	if proxied == httpmsg.StatusClientClosed && w.Complete && err == nil && s.Outcome == tail.Client && left {
+		proxied = 0 // the client has left with a complete response
+	}
+	switch {
+	case proxied != 0 && (s.Outcome == tail.Upstream || s.State.Failure == nil):
+		return s.Outcome, proxied
+	case s.State.Failure != nil && aborted:
+		return tail.Script, http.StatusInternalServerError
+	case s.State.Failure != nil:
+		return tail.Script, status
+	case s.Outcome == tail.Upstream || s.Outcome == tail.Gateway: // also if a hook or a cache has made up for it
+		return s.Outcome, status
+	case aborted && status < http.StatusBadRequest:
+		return s.concludeAborted(w, left, scripted)
+	case status < http.StatusBadRequest:
+		return tail.Success, status
+	case status == httpmsg.StatusClientClosed:
+		return tail.Client, status
+	case s.Policy != "":
+		return tail.Policy, status
+	case status < http.StatusInternalServerError:
+		return tail.Client, status
+	case scripted && (err == nil || js.KindOf(err) != 0 && js.KindOf(err) != js.Busy):
+		return tail.Script, status
+	}
+	return tail.Gateway, status
+}
+
+// concludeAborted decides on a response that has broken off after its header, not by the fault of an upstream.
+func (s *State) concludeAborted(w *Writer, left, scripted bool) (tail.Outcome, int) {
+	switch {
+	case left && w.Header().Get("Content-Length") == "": // leaving is the normal end of a stream
+		return tail.Success, w.Status
+	case !left && s.Policy != "":
+		return tail.Policy, http.StatusBadGateway
+	case !left && scripted:
+		return tail.Script, http.StatusInternalServerError
+	}
+	return tail.Client, httpmsg.StatusClientClosed
+}

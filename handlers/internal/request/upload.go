@@ -1,0 +1,192 @@
+package request
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+)
+
+const (
+	// maxDrained is how much of a body net/http discards in order to keep the connection.
+	maxDrained = 256 << 10
+	// heldBack is how much of a response net/http surely buffers before it sends the header.
+	heldBack = 1 << 10
+)
+
+// Upload is the response writer of an HTTP/1.x request with a body. Before net/http sends a response header, it discards
+// up to 256 KiB of the unread body, and whoever reads on sees no gap. It does not if the connection is to be closed, so
+// Upload closes the connection after a response that overtakes its request.
+//
+// [http.ResponseController.EnableFullDuplex] also prevents the gap, but then net/http may take the unread rest of a body for
+// the next request.
+type Upload struct {
+	caddyhttp.ResponseWriterWrapper
+	request *http.Request
+	body    uploadBody
+	status  int
+	written int
+	settled bool
+}
+
+// uploadBody is the body of the request.
+type uploadBody struct {
+	src     io.ReadCloser
+	whole   atomic.Bool // nothing is left on the connection
+	ended   atomic.Bool // net/http may discard the rest
+	exposed atomic.Bool // it may have done so unnoticed, if an outer handler has flushed the header
+
+	mu      sync.Mutex // held during a read
+	from    io.Reader
+	touched bool
+	left    int64 // negative if the length is unknown
+}
+
+// GuardUpload replaces the body of r, and returns the writer for its response. The caller must call End. It returns nil
+// for a request that needs no guard.
+func GuardUpload(w http.ResponseWriter, r *http.Request) *Upload {
+	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody || r.GetBody != nil {
+		return nil
+	}
+	u := &Upload{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r}
+	u.body.src, u.body.from, u.body.left = r.Body, r.Body, r.ContentLength
+	r.Body = &u.body
+	return u
+}
+
+// Read implements [io.Reader].
+func (b *uploadBody) Read(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.touched = true; b.ended.Load() && !b.whole.Load() {
+		return 0, http.ErrBodyReadAfterClose
+	}
+	n, err := b.from.Read(p)
+	if b.left > 0 {
+		b.left -= int64(n)
+	}
+	if err == io.EOF { //nolint:errorlint // readers return it unwrapped
+		if b.left > 0 && b.exposed.Load() {
+			return n, io.ErrUnexpectedEOF
+		}
+		b.whole.Store(true)
+	}
+	return n, err
+}
+
+// Close implements [io.Closer]. It leaves the source to the server, which would wait for the rest of the body.
+func (b *uploadBody) Close() error {
+	b.ended.Store(true)
+	return nil
+}
+
+// WriteHeader implements [http.ResponseWriter].
+func (u *Upload) WriteHeader(status int) {
+	if u.status == 0 && httpwriter.Final(status) {
+		u.status, u.settled = status, status == http.StatusSwitchingProtocols
+		u.settle(false)
+	}
+	u.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements [http.ResponseWriter].
+func (u *Upload) Write(p []byte) (int, error) {
+	if !u.settled {
+		u.written += len(p)
+		u.settle(u.written > heldBack)
+	}
+	return u.ResponseWriter.Write(p)
+}
+
+// ReadFrom implements [io.ReaderFrom].
+func (u *Upload) ReadFrom(r io.Reader) (int64, error) {
+	u.settle(true)
+	return u.ResponseWriterWrapper.ReadFrom(r)
+}
+
+// FlushError supports [http.ResponseController].
+func (u *Upload) FlushError() error {
+	u.settle(true)
+	return http.NewResponseController(u.ResponseWriter).Flush()
+}
+
+// settle protects the unread part of the body. sending reports that net/http is about to send the header, and so would
+// wait for a short body, too.
+func (u *Upload) settle(sending bool) {
+	b := &u.body
+	if u.settled = u.settled || b.whole.Load(); u.settled {
+		return
+	}
+	keep := false
+	if b.mu.TryLock() {
+		defer b.mu.Unlock()
+		switch {
+		case b.touched, u.request.Header["Expect"] != nil:
+		case u.status >= http.StatusBadRequest: // a rejection needs no body
+			b.ended.Store(true)
+			keep = true
+		case b.left < 0 || b.left > maxDrained:
+		case !sending:
+			b.exposed.Store(true)
+			return
+		default:
+			data, err := io.ReadAll(b.src)
+			b.from, keep = io.MultiReader(bytes.NewReader(data), b.src), err == nil
+			if keep {
+				b.from = bytes.NewReader(data)
+			}
+			b.whole.Store(keep)
+		}
+	}
+	if u.settled = true; !keep {
+		u.closeConnection()
+	}
+}
+
+// closeConnection makes the server close the connection after the response. It does so as for a body that is too large,
+// because then it also waits a moment, in which a client that is still sending can read the response.
+func (u *Upload) closeConnection() {
+	w := u.ResponseWriter
+	for {
+		outer, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		if !ok {
+			break
+		}
+		w = outer.Unwrap()
+	}
+	_, _ = http.MaxBytesReader(w, io.NopCloser(strings.NewReader("x")), 0).Read(make([]byte, 1))
+	if u.written == 0 { // in case a writer cannot be unwrapped
+		u.Header().Set("Connection", "close")
+	}
+}
+
+// End ends a pending read, and makes later ones fail. An untouched body is left to Caddy's error routes.
+func (u *Upload) End() {
+	b := &u.body
+	b.ended.Store(true)
+	if b.whole.Load() && u.request.Context().Err() == nil || u.status == http.StatusSwitchingProtocols {
+		return
+	}
+	if b.mu.TryLock() {
+		defer b.mu.Unlock()
+		if !b.touched {
+			if u.request.Body == io.ReadCloser(b) {
+				u.request.Body = b.src
+			}
+			return
+		}
+	} else if http.NewResponseController(u.ResponseWriter).SetReadDeadline(time.Unix(1, 0)) == nil {
+		b.mu.Lock() // the server would lift the deadline of a read that is still pending, and then wait for the client
+		defer b.mu.Unlock()
+	}
+	u.closeConnection()
+}
+
+var _ io.ReaderFrom = (*Upload)(nil)

@@ -1,0 +1,190 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// The defaults of active checks are those of Caddy.
+const (
+	checkInterval = 30 * time.Second
+	checkTimeout  = 5 * time.Second
+	maxCheckBody  = 64 << 20 // without max_size
+)
+
+// activeCheck is health_checks.active.
+type activeCheck struct {
+	URI             string            `json:"uri"`
+	Port            int               `json:"port"`
+	Method          string            `json:"method"`
+	Headers         http.Header       `json:"headers"`
+	Body            string            `json:"body"`
+	FollowRedirects bool              `json:"follow_redirects"`
+	Interval        resource.Duration `json:"interval"`
+	Timeout         resource.Duration `json:"timeout"`
+	Passes          int               `json:"passes"`
+	Fails           int               `json:"fails"`
+	MaxSize         int64             `json:"max_size"`
+	ExpectStatus    int               `json:"expect_status"`
+	ExpectBody      *regexp.Regexp    `json:"expect_body"`
+}
+
+// Prober is a [Forwarder] that can send active health checks.
+type Prober interface {
+	// Probe sends a request over the connections of a service.
+	Probe(service *Proxied, key TransportKey, r *http.Request) (*http.Response, error)
+	// Changed announces that an address has begun to pass or to fail its checks.
+	Changed(address string, healthy bool)
+}
+
+// checker runs the active checks of one upstream, one at a time.
+type checker struct {
+	*activeCheck
+	pools   *Pools
+	tracker *tracker
+	subject atomic.Pointer[subject]
+	stop    context.CancelFunc // nil until it has started
+	against int                // results in a row that contradict the state of the upstream
+}
+
+// subject is the current version of the upstream that is checked.
+type subject struct {
+	target  *Target
+	service *Proxied
+}
+
+func (c *checker) run(ctx context.Context) {
+	ticker := time.NewTicker(cmp.Or(time.Duration(c.Interval), checkInterval))
+	defer ticker.Stop()
+	for {
+		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
+			p := &probe{subject: c.subject.Load(), prober: prober}
+			result, passed := c.check(ctx, p)
+			if c.record(ctx, result, passed, p.connected) {
+				prober.Changed(p.address, passed)
+			}
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// check sends one check, and describes its result.
+func (c *checker) check(ctx context.Context, p *probe) (result string, passed bool) {
+	if p.address = p.target.Dial; c.Port != 0 {
+		host, _, _ := net.SplitHostPort(p.address) // it was joined from them
+		p.address = net.JoinHostPort(host, strconv.Itoa(c.Port))
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(c.Timeout), checkTimeout))
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, c.Method, p.target.Scheme+"://"+p.address+c.URI, strings.NewReader(c.Body))
+	if err != nil {
+		return err.Error(), false
+	}
+	for name, values := range c.Headers {
+		for _, value := range values {
+			req.Header.Add(name, value)
+		}
+	}
+	req.Host = cmp.Or(req.Header.Get("Host"), p.target.Host)
+	req.Header.Del("Host")
+	client := http.Client{Transport: p}
+	if !c.FollowRedirects {
+		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	}
+	res, err := client.Do(req)
+	if failure, ok := errors.AsType[*url.Error](err); ok { // whose URL may hold a key
+		return failure.Err.Error(), false
+	}
+	defer res.Body.Close() //nolint:errcheck // it has been read
+	result, passed = "status "+strconv.Itoa(res.StatusCode), statusMatches(res.StatusCode, cmp.Or(c.ExpectStatus, 2))
+	body := io.LimitReader(res.Body, cmp.Or(c.MaxSize, maxCheckBody))
+	if !passed || c.ExpectBody == nil {
+		_, _ = io.Copy(io.Discard, body) // so that the connection can be reused
+		return result, passed
+	}
+	switch data, err := io.ReadAll(body); {
+	case err != nil:
+		return result + ", but the body broke off: " + err.Error(), false
+	case !c.ExpectBody.Match(data):
+		return result + ", but the body does not match expect_body", false
+	}
+	return result, true
+}
+
+// record counts a result, and reports whether it has changed the state of the upstream.
+func (c *checker) record(ctx context.Context, result string, passed, connected bool) bool {
+	h := c.tracker
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if ctx.Err() != nil { // the checker has been stopped
+		return false
+	}
+	h.lastCheck = result
+	if connected && h.condition()&skipped != 0 && h.unreachable {
+		h.until = h.since.Add(firstSkip)
+	}
+	needed := math.MaxInt
+	switch isDown := h.condition()&down != 0; {
+	case passed && isDown:
+		needed = c.Passes
+	case !passed && !isDown:
+		needed = c.Fails
+	default:
+		c.against = -1
+	}
+	if c.against++; c.against < needed {
+		return false
+	}
+	c.against = 0
+	h.set(down, !passed)
+	return true
+}
+
+// probe is the transport of one check. All of its requests go to one address, also after a redirect to another host.
+type probe struct {
+	*subject
+	prober    Prober
+	address   string
+	connected bool // to the upstream's own port
+}
+
+// RoundTrip implements [http.RoundTripper]. Only the upstream's own address gets the credential. A check on another port
+// gets the client certificate.
+func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
+	var credentials *Credentials
+	own := req.URL.Host == p.target.Dial
+	if own || req.Response == nil {
+		// Without them the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the upstream.
+		credentials, _ = p.target.auth.current(req.Context())
+	}
+	out := req.Clone(req.Context())
+	if out.Host == "" {
+		if out.Host = req.URL.Host; out.Host == p.address {
+			out.Host = p.target.Host
+		}
+	}
+	out.URL.Scheme, out.URL.Host = p.target.Scheme, p.address
+	if own {
+		out = credentials.sign(out)
+	}
+	res, err := p.prober.Probe(p.service, credentials.transport(p.target), out)
+	p.connected = p.connected || own && err == nil
+	return res, err
+}

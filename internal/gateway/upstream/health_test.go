@@ -1,0 +1,218 @@
+package upstream
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/http1"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+func withChecks(checks string) resource.Service {
+	return resource.Service{
+		Retries: 3, RequestTimeout: resource.Duration(5 * time.Second), Proxy: json.RawMessage(`{"health_checks": {` + checks + `}}`),
+	}
+}
+
+// Every kind of failure counts once, until fail_duration has passed.
+func TestPassiveChecks(t *testing.T) {
+	for _, mode := range []string{busy, refuses, hangsUp, hangs, breaksOff} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(withChecks(`"passive": {"fail_duration": "1m", "max_fails": 2, "unhealthy_status": [5, 503]}`), mode, responds)
+			var counted []int
+			for range 4 {
+				c := &client{fleet: f, home: new(0)}
+				c.serve(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody))
+				counted = append(counted, f.health(0).Counted)
+				time.Sleep(2 * time.Second)
+			}
+			if !slices.Equal(counted, []int{1, 2, 2, 2}) || !f.health(0).Ejected || f.health(1).Counted != 0 {
+				t.Errorf("%s: counted %v, %+v", mode, counted, f.health(0))
+			}
+			time.Sleep(time.Minute)
+			if up := f.health(0); up.Ejected || up.Counted != 0 || f.logs.FilterMessageSnippet("its health checks").Len() != 2 {
+				t.Errorf("%s: later: %+v, %v", mode, up, f.logs.All())
+			}
+		})
+	}
+}
+
+// A request that is too slow for the service does not take the service down.
+func TestSlowRequestIsNoOutage(t *testing.T) {
+	const passive = `"passive": {"fail_duration": "30s"}`
+	for name, test := range map[string]func(*testing.T){
+		"it fails everywhere": func(t *testing.T) {
+			t.Helper()
+			f := newFleet(withChecks(passive), responds, responds)
+			if c := f.get(t.Context(), report); c.status != http.StatusGatewayTimeout || len(c.visits) != 4 || !f.health(0).Healthy || !f.health(1).Healthy {
+				t.Errorf("%d after %v: %+v", c.status, c.visits, f.service.Health())
+			}
+		},
+		"others are served meanwhile": func(t *testing.T) {
+			t.Helper()
+			f := newFleet(withChecks(passive), responds)
+			time.AfterFunc(time.Second, func() { f.get(t.Context(), "/") })
+			if new(client{fleet: f}).upload(t.Context(), report, true, nil, 0); !f.health(0).Healthy {
+				t.Errorf("%+v", f.health(0))
+			}
+		},
+		"no other upstream is left": func(t *testing.T) {
+			t.Helper()
+			f := newFleet(withChecks(passive), responds)
+			for range 5 {
+				f.get(t.Context(), report)
+				if c := f.get(t.Context(), "/"); c.status != http.StatusOK || !f.health(0).Ejected {
+					t.Errorf("%d, %+v", c.status, f.health(0))
+				}
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+	}
+}
+
+// An upstream that has responded with a listed status is not probed.
+func TestListedStatusEjects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(withChecks(`"passive": {"fail_duration": "30s", "unhealthy_status": [503]}`), responds)
+		f.get(t.Context(), missing)
+		time.Sleep(29 * time.Second)
+		if c := f.get(t.Context(), "/"); c.status != http.StatusServiceUnavailable || c.visits != nil || c.Outcome != tail.Upstream {
+			t.Errorf("%+v", c)
+		}
+		time.Sleep(2 * time.Second)
+		if c := f.get(t.Context(), "/"); c.status != http.StatusOK {
+			t.Errorf("%+v", c)
+		}
+	})
+}
+
+func TestActiveChecksCountInARow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const results, want = "--+--+---++-+++-", "uuuuuuuudddddduu"
+		f, n := newFleet(resource.Service{}, responds), 0
+		defer f.pools.Close()
+		f.checks = func(int) int {
+			n++
+			return map[byte]int{'+': 204, '-': 500}[results[n-1]]
+		}
+		res := withChecks(`"active": {"uri": "/health", "interval": "1s", "fails": 3, "passes": 3, "expect_body": "^re"}`)
+		res.URLs = f.service.Resource.URLs
+		f.edit(res)
+		time.Sleep(time.Second / 2)
+		var got string
+		for i := range results {
+			got += map[int]string{200: "u", 503: "d"}[f.get(t.Context(), "/").status]
+			if res.Tags = []string{got}; i < len(results)-1 {
+				f.edit(res)
+				time.Sleep(time.Second)
+			}
+		}
+		if got != want {
+			t.Errorf("after the checks\n%s the upstream was\n%s, want\n%s", results, got, want)
+		}
+	})
+}
+
+// grpcUpstream responds with a gRPC status, in the trailer or in the header.
+type grpcUpstream struct {
+	code     string
+	inHeader bool
+}
+
+func (g grpcUpstream) Forward(w http.ResponseWriter, r *http.Request) error {
+	res, err := ExchangeFrom(r.Context()).RoundTrip(r, &Via{Transport: g})
+	if err == nil {
+		_, err = io.Copy(w, res.Body)
+		_ = res.Body.Close()
+	}
+	return err
+}
+
+func (g grpcUpstream) Send(*http.Request, TransportKey, *http1.Attempt) (*http.Response, error) {
+	res := &http.Response{
+		StatusCode: http.StatusOK, ProtoMajor: 2, Header: http.Header{"Content-Type": {"application/grpc+proto"}}, Trailer: http.Header{},
+		Body: io.NopCloser(strings.NewReader("message")),
+	}
+	map[bool]http.Header{true: res.Header, false: res.Trailer}[g.inHeader].Set("Grpc-Status", g.code)
+	return res, nil
+}
+
+func TestOutcomeOfGRPC(t *testing.T) {
+	for code, want := range map[string]struct {
+		outcome tail.Outcome
+		status  uint16
+		ejected bool
+	}{
+		"0": {tail.Success, 0, false}, "5": {tail.Client, 404, false}, "4": {tail.Upstream, 504, false}, "12": {tail.Upstream, 501, false},
+		"14": {tail.Upstream, 503, true}, "99": {tail.Upstream, 500, true},
+	} {
+		for _, inHeader := range []bool{false, true} {
+			f, r, got := newFleet(withChecks(`"passive": {"fail_duration": "1s", "unhealthy_status": [5]}`), responds), httptest.NewRequestWithContext(t.Context(), "POST", "/", nil), new(Attempts)
+			err := f.pools.NewExchange(t.Context(), Request{Service: f.service, Attempts: got}).Forward(httptest.NewRecorder(), r, grpcUpstream{code, inHeader})
+			if ejected := f.logs.Len() > 0; err != nil || got.Outcome != want.outcome || got.Status != want.status || ejected != want.ejected {
+				t.Errorf("status %s: %v, %+v, ejected: %t", code, err, got, ejected)
+			}
+		}
+	}
+}
+
+// Failures that may be excused once are not excused for ever.
+func TestBrokenUpstreamIsNoticed(t *testing.T) {
+	for _, tt := range []struct {
+		mode, path string
+		failures   int
+	}{{stale, "/", maxFails + 1}, {responds, hurried, maxFails}} {
+		synctest.Test(t, func(t *testing.T) {
+			f, n := newFleet(resource.Service{}, tt.mode), 0
+			for ; n < 10 && f.health(0).Healthy; n++ {
+				time.Sleep(time.Millisecond)
+				new(client{fleet: f}).upload(t.Context(), tt.path, false, nil, 0, 0, 0)
+			}
+			if n != tt.failures {
+				t.Errorf("%+v: skipped after %d", tt, n)
+			}
+		})
+	}
+}
+
+// The resend after a closed idle connection keeps a sticky session, but does not take the only retry.
+func TestResendAfterStaleConnection(t *testing.T) {
+	for retries, want := range []string{"0", "1", "0"} {
+		c := &client{fleet: newFleet(resource.Service{Retries: retries}, stale, responds), home: new(0)}
+		if c.serve(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody)); c.from != want || len(c.visits) != 2 {
+			t.Errorf("%d retries: %d after %v", retries, c.status, c.visits)
+		}
+	}
+}
+
+// A canary with its own version of the service avoids what the baseline has ejected, while it has a choice.
+func TestCanaryOfServiceFollowsBaseline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(withChecks(`"passive": {"fail_duration": "1h", "unhealthy_status": [503]}`), responds, responds)
+		live := f.service
+		own, err := Compile(live.Resource, live)
+		if err != nil {
+			t.Fatal(err)
+		}
+		own.BelongTo("c", nil)
+		f.pools.Swap([]*Service{live, own}, func() {})
+		for _, want := range []string{"1", "0"} {
+			f.service = live
+			f.get(t.Context(), missing)
+			f.service = own
+			c := &client{fleet: f, home: new(0), canary: "c"}
+			if c.serve(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody)); c.from != want {
+				t.Errorf("%d from %q, want %s", c.status, c.from, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,255 @@
+package upstream
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	// maxBuffered bounds the bytes of request bodies that a gateway keeps for retries at one time.
+	maxBuffered = 256 << 20
+	// maxRecorded is how much of a body is kept in case an HTTP/2 upstream does not process it. Flow control ends the
+	// transfer after the stream's window, which is at most 1 MiB by default, and the transport reads ahead of that.
+	maxRecorded = 2 << 20
+	// maxRead is the size of the largest read into the buffer.
+	maxRead = 32 << 10
+)
+
+var errBodyConsumed = errors.New("cannot retry: the request body has been sent")
+
+// requestBody provides the body for each attempt. It streams the source, and keeps its start as far as it is told to.
+type requestBody struct {
+	src    io.Reader
+	length int64         // negative if it is unknown
+	all    *atomic.Int64 // the bytes that all request bodies keep
+
+	mu      sync.Mutex
+	changed sync.Cond
+	data    []byte // the last bytes that were read from src
+	total   int64  // bytes that were read from src
+	keep    int64  // data begins at the start while total does not exceed this
+	err     error  // of src
+	reading bool   // from src
+	async   bool   // src is read on other goroutines, so that a reader can stop waiting
+	current *bodyReader
+	first   bodyReader
+}
+
+// newRequestBody returns nil for a request without a body.
+func newRequestBody(r *http.Request, all *atomic.Int64) *requestBody {
+	if r.Body == nil || r.Body == http.NoBody {
+		return nil
+	}
+	b := &requestBody{src: r.Body, length: cmp.Or(r.ContentLength, -1), all: all}
+	b.changed.L = &b.mu
+	return b
+}
+
+// buffer reads the body into memory, unless it exceeds limit or the gateway has no room for it.
+func (b *requestBody) buffer(limit int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for b.keep = limit; b.err == nil && b.keeps(); {
+		b.fill(b.spare())
+	}
+}
+
+// keeps reports whether the start of the body is still to be kept. Small bodies always have room.
+func (b *requestBody) keeps() bool {
+	return b.total <= b.keep && b.total == int64(len(b.data)) && (b.total <= maxRead || b.all.Load() <= max(maxBuffered, b.keep))
+}
+
+// spare makes room for a read from src, and marks that as pending.
+func (b *requestBody) spare() []byte {
+	size := max(b.total, 512)
+	if b.length >= 0 {
+		size = max(b.length-b.total+1, 1) // with room for the read that finds the end
+	}
+	n := int(min(size, maxRead))
+	b.data, b.reading = slices.Grow(b.data, n), true
+	return b.data[len(b.data):][:n]
+}
+
+// fill reads into the result of spare. It releases mu meanwhile.
+func (b *requestBody) fill(spare []byte) {
+	n := b.read(spare)
+	b.data = b.data[:len(b.data)+n]
+	b.all.Add(int64(n))
+	if b.keep < 0 {
+		b.drop()
+	}
+}
+
+// read reads from src, which the caller has marked as pending. It releases mu meanwhile.
+func (b *requestBody) read(p []byte) int {
+	b.mu.Unlock()
+	n, err := b.src.Read(p)
+	b.mu.Lock()
+	b.reading, b.total, b.err = false, b.total+int64(n), err
+	b.changed.Broadcast()
+	return n
+}
+
+// drop empties the buffer. No read may be pending.
+func (b *requestBody) drop() {
+	b.all.Add(-int64(len(b.data)))
+	if b.data = b.data[:0]; cap(b.data) > 2*maxRead || !b.async {
+		b.data = nil
+	}
+}
+
+// whole returns the body if all of it is in memory.
+func (b *requestBody) whole() ([]byte, bool) {
+	if b == nil {
+		return nil, true
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.data, b.err == io.EOF && b.total == int64(len(b.data)) //nolint:errorlint // readers return it unwrapped
+}
+
+// empty reports whether the body is known to have no content. Requests by HTTP/3 have a body even if nothing comes.
+func (b *requestBody) empty() bool {
+	data, ok := b.whole()
+	return ok && len(data) == 0
+}
+
+// rewinds reports whether the body can be sent again. It ends the reader of the last attempt.
+func (b *requestBody) rewinds() bool {
+	if b == nil {
+		return true
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.retire()
+}
+
+func (b *requestBody) retire() (rewinds bool) {
+	b.current = nil
+	b.changed.Broadcast()
+	return b.total == int64(len(b.data)) && (!b.reading || b.async) && (b.err == nil || b.err == io.EOF) //nolint:errorlint // as above
+}
+
+// attach sets the body of an attempt's request. GetBody marks a body that is in memory.
+func (b *requestBody) attach(r *http.Request) (err error) {
+	r.GetBody = nil
+	if b == nil {
+		return nil
+	}
+	if data, ok := b.whole(); ok && len(data) > 0 {
+		r.GetBody = b.Rewind
+	}
+	r.Body, err = b.Rewind()
+	return err
+}
+
+// Rewind implements [http1.Rewinder].
+func (b *requestBody) Rewind() (io.ReadCloser, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch rewinds := b.retire(); {
+	case b.keep < 0, !rewinds && b.first.body != nil: // the first reader gets what a failed buffer holds, and its error
+		return nil, errBodyConsumed
+	case b.err == io.EOF && b.total > 0: //nolint:errorlint // as above
+		return io.NopCloser(bytes.NewReader(b.data)), nil // which transports send together with the header
+	case b.first.body == nil:
+		b.first.body, b.current = b, &b.first
+	default:
+		b.current = &bodyReader{body: b}
+	}
+	return b.current, nil
+}
+
+// Record implements [http1.Rewinder].
+func (b *requestBody) Record() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.async = true; b.keep >= 0 {
+		b.keep = max(b.keep, maxRecorded)
+	}
+}
+
+// commit is called when no attempt will follow. The current one goes on reading.
+func (b *requestBody) commit() {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.keep = 0; !b.reading && (b.current == nil || b.current.offset == b.total) {
+		b.all.Add(-int64(len(b.data)))
+		b.data = nil
+	}
+}
+
+// end makes all further reads fail.
+func (b *requestBody) end() {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.retire()
+	if b.keep = -1; !b.reading {
+		b.drop()
+	}
+}
+
+// bodyReader is the body of one attempt. Closing it leaves the source open.
+type bodyReader struct {
+	body   *requestBody
+	offset int64
+}
+
+// Read implements [io.Reader].
+func (r *bodyReader) Read(p []byte) (n int, err error) {
+	b := r.body
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for n == 0 && len(p) > 0 {
+		switch {
+		case b.current != r:
+			return 0, http.ErrBodyReadAfterClose
+		case r.offset < b.total:
+			n = copy(p, b.data[int64(len(b.data))-(b.total-r.offset):])
+		case b.err != nil:
+			return 0, b.err
+		case b.reading:
+			b.changed.Wait()
+		case b.async:
+			if !b.keeps() {
+				b.drop()
+			}
+			go func(spare []byte) {
+				b.mu.Lock()
+				defer b.mu.Unlock()
+				b.fill(spare)
+			}(b.spare())
+		default:
+			b.drop()
+			b.reading = true
+			n = b.read(p)
+		}
+	}
+	if r.offset += int64(n); r.offset == b.total {
+		err = b.err
+	}
+	return n, err
+}
+
+// Close implements [io.Closer].
+func (r *bodyReader) Close() error {
+	b := r.body
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.current == r {
+		b.retire()
+	}
+	return nil
+}

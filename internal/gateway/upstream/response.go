@@ -1,0 +1,174 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// deliver prepares the response of the current attempt for the client. Unless the attempt has its verdict already, it gets
+// that when the exchange ends.
+func (x *Exchange) deliver(res *http.Response) error {
+	x.timeouts.upload.unlimit()
+	if x.pending {
+		v := x.judgeStatus(res.StatusCode)
+		if x.tracker != nil && v.evidence == healthy {
+			x.tracker.responded(x.began)
+		}
+		if v.evidence != healthy || v.listed || res.StatusCode == http.StatusSwitchingProtocols {
+			x.record(v)
+		} else if v.fault != nil {
+			x.Attempts.Fault = v.fault
+		}
+		x.endProbe(false)
+	}
+	if res.StatusCode != http.StatusSwitchingProtocols {
+		x.response.watch(res)
+	}
+	return x.modify(res)
+}
+
+// modify passes the final response to the observer and the hooks.
+func (x *Exchange) modify(res *http.Response) error {
+	if x.Attempts.OnResult != nil {
+		x.Attempts.OnResult(res, nil)
+	}
+	if x.tunnel != nil {
+		x.tunnel.intercept(res)
+	}
+	if x.Hooks == nil {
+		return nil
+	}
+	err := x.Hooks.ModifyResponse(res)
+	switch {
+	case err != nil:
+		res.Body.Close() //nolint:errcheck // the response is discarded
+	case x.Get && res.StatusCode != http.StatusSwitchingProtocols:
+		res.Body.Close() //nolint:errcheck // as above
+		res.Body = http.NoBody
+	}
+	return err
+}
+
+// responseBody notes how the body of a response ends. A hook may read it on another goroutine.
+type responseBody struct {
+	io.ReadCloser
+	res *http.Response // only for its trailers; nil unless it is gRPC
+
+	mu     sync.Mutex
+	end    bodyEnd
+	closed bool
+	left   int64     // bytes, or negative if the length is unknown
+	idle   time.Time // since the last read, or zero
+}
+
+// bodyEnd is how far a response body has got.
+type bodyEnd struct {
+	status   int       // 0 if there is no response
+	sized    bool      // it has a length
+	complete bool      // it was read to its end
+	heldUp   bool      // its reader has paused for long
+	err      error     // why it broke off, or nil
+	grpc     *grpcCode // nil unless it is a gRPC call that has failed
+}
+
+func (b *responseBody) watch(res *http.Response) {
+	b.end = bodyEnd{status: res.StatusCode, sized: res.ContentLength >= 0, complete: res.Body == http.NoBody}
+	b.left = res.ContentLength
+	if res.ProtoMajor == 2 && res.StatusCode == http.StatusOK && isGRPC(res.Header) {
+		b.res, b.end.grpc = res, grpcFailure(res.Header)
+	}
+	if !b.end.complete {
+		b.ReadCloser, res.Body = res.Body, b
+	}
+}
+
+// Read implements [io.Reader].
+func (b *responseBody) Read(p []byte) (int, error) {
+	b.mu.Lock()
+	b.end.heldUp = b.end.heldUp || !b.idle.IsZero() && time.Since(b.idle) >= longWait
+	b.mu.Unlock()
+	n, err := b.ReadCloser.Read(p)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.left > 0 {
+		b.left -= int64(n)
+	}
+	if b.left == 0 && b.res == nil && errors.Is(err, context.Canceled) { // the client has left before HTTP/2 ended the stream
+		err = io.EOF
+	}
+	switch {
+	case err == nil:
+		b.idle = time.Now()
+	case b.closed || b.end.complete:
+	case err != io.EOF: //nolint:errorlint // readers return it unwrapped
+		b.end.err = err
+	default:
+		if b.end.complete = true; b.res != nil && b.end.grpc == nil {
+			b.end.grpc = grpcFailure(b.res.Trailer)
+		}
+	}
+	return n, err
+}
+
+// Arrived reports whether the rest of the body can be read without waiting.
+func (b *responseBody) Arrived() bool {
+	body, ok := b.ReadCloser.(interface{ Arrived() bool })
+	return ok && body.Arrived()
+}
+
+// Close implements [io.Closer].
+func (b *responseBody) Close() error {
+	b.mu.Lock()
+	b.closed = true
+	b.mu.Unlock()
+	return b.ReadCloser.Close()
+}
+
+func (b *responseBody) state() bodyEnd {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.end
+}
+
+// isGRPC reports whether a message has the content type of gRPC, but not that of gRPC-Web.
+func isGRPC(h http.Header) bool {
+	values := h["Content-Type"]
+	if len(values) == 0 {
+		return false
+	}
+	rest, ok := strings.CutPrefix(values[0], "application/grpc")
+	return ok && !strings.HasPrefix(rest, "-")
+}
+
+// grpcCode is a gRPC status other than OK.
+type grpcCode struct {
+	name    string
+	status  int  // its equivalent in HTTP, as google.rpc.Code has it
+	clients bool // any client can cause it, by its deadline or by calling an unknown method
+}
+
+//nolint:gochecknoglobals // a table
+var grpcCodes = [...]grpcCode{
+	1: {"CANCELLED", 499, true}, 2: {"UNKNOWN", 500, false}, 3: {"INVALID_ARGUMENT", 400, false}, 4: {"DEADLINE_EXCEEDED", 504, true}, //nolint:misspell // as gRPC spells it
+	5: {"NOT_FOUND", 404, false}, 6: {"ALREADY_EXISTS", 409, false}, 7: {"PERMISSION_DENIED", 403, false}, 8: {"RESOURCE_EXHAUSTED", 429, false},
+	9: {"FAILED_PRECONDITION", 400, false}, 10: {"ABORTED", 409, false}, 11: {"OUT_OF_RANGE", 400, false}, 12: {"UNIMPLEMENTED", 501, true},
+	13: {"INTERNAL", 500, false}, 14: {"UNAVAILABLE", 503, false}, 15: {"DATA_LOSS", 500, false}, 16: {"UNAUTHENTICATED", 401, false},
+}
+
+// grpcFailure returns the status in a header or trailer, or nil if there is none or it is OK.
+func grpcFailure(h http.Header) *grpcCode {
+	value := h.Get("Grpc-Status")
+	if value == "" || value == "0" {
+		return nil
+	}
+	if n, err := strconv.Atoi(value); err == nil && n > 0 && n < len(grpcCodes) {
+		return &grpcCodes[n]
+	}
+	return &grpcCodes[2]
+}

@@ -1,0 +1,83 @@
+package upstream
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// settings are the options of a `proxy` object that this package implements. The service's [Proxies] has the others.
+type settings struct {
+	LoadBalancing struct {
+		Retries     *int               `json:"retries"`
+		TryDuration *resource.Duration `json:"try_duration"`
+		TryInterval resource.Duration  `json:"try_interval"`
+	} `json:"load_balancing"`
+	HealthChecks struct {
+		Active  *activeCheck  `json:"active"`
+		Passive *passiveCheck `json:"passive"`
+	} `json:"health_checks"`
+	Transport struct {
+		ResponseHeaderTimeout *resource.Duration `json:"response_header_timeout"`
+		MaxConnsPerHost       int                `json:"max_conns_per_host"`
+	} `json:"transport"`
+}
+
+// parseSettings reads a `proxy` object, which may be nil. The proxy of the service reports one that is invalid.
+func parseSettings(proxy json.RawMessage) (s settings) {
+	if proxy != nil {
+		_ = json.Unmarshal(proxy, &s)
+	}
+	return s
+}
+
+// checks names the kinds of health checks.
+func (s *settings) checks() (kinds []string) {
+	if s.HealthChecks.Active != nil {
+		kinds = append(kinds, "active")
+	}
+	if s.HealthChecks.Passive != nil {
+		kinds = append(kinds, "passive")
+	}
+	return kinds
+}
+
+// ownRetries reports whether load_balancing replaces the fields retries and retryTimeout.
+func (s *settings) ownRetries() bool {
+	return s.LoadBalancing.Retries != nil || s.LoadBalancing.TryDuration != nil
+}
+
+// passiveCheck is health_checks.passive. A nil one counts and limits nothing.
+type passiveCheck struct {
+	FailDuration resource.Duration `json:"fail_duration"`
+	MaxFails     int               `json:"max_fails"`
+	MaxRequests  int               `json:"unhealthy_request_count"`
+	Statuses     []int             `json:"unhealthy_status"`
+	Latency      resource.Duration `json:"unhealthy_latency"`
+}
+
+func (p *passiveCheck) counts() bool { return p != nil && p.FailDuration > 0 }
+
+func (p *passiveCheck) maxRequests() int {
+	if p == nil {
+		return 0
+	}
+	return p.MaxRequests
+}
+
+// listsStatus reports whether unhealthy_status has a status.
+func (p *passiveCheck) listsStatus(status int) bool {
+	return p.counts() && slices.ContainsFunc(p.Statuses, func(listed int) bool { return statusMatches(status, listed) })
+}
+
+// tooSlow reports whether a wait for a response header has reached unhealthy_latency.
+func (p *passiveCheck) tooSlow(waited time.Duration) bool {
+	return p.counts() && p.Latency > 0 && waited >= time.Duration(p.Latency)
+}
+
+// statusMatches compares a status with a configured one, in which 1 to 5 stand for classes.
+func statusMatches(status, configured int) bool {
+	return status == configured || status/100 == configured
+}

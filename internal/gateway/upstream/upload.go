@@ -1,0 +1,154 @@
+package upstream
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+)
+
+// upload watches a request body while it arrives, and cuts it off if it stalls. A nil upload is one that had arrived
+// before the exchange began.
+type upload struct {
+	io.ReadCloser
+	w    http.ResponseWriter
+	left int64 // bytes, or negative if the length is unknown
+
+	mu      sync.Mutex
+	limit   time.Duration // for one read; 0 if there is none, or no longer
+	timer   *time.Timer
+	reading bool
+	paused  bool      // a read has taken long
+	active  time.Time // when a read last began or ended
+	err     error     // io.EOF, or a *StatusError
+}
+
+// Read implements [io.Reader].
+func (u *upload) Read(p []byte) (int, error) {
+	if err := u.beginRead(); err != nil {
+		return 0, err
+	}
+	n, err := u.ReadCloser.Read(p)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	now := time.Now()
+	u.reading, u.paused, u.active = false, u.paused || now.Sub(u.active) >= longWait, now
+	if u.left > 0 {
+		u.left -= int64(n)
+	}
+	if u.timer != nil {
+		u.timer.Stop()
+	}
+	if err != nil && u.err == nil {
+		u.err = uploadError(err)
+	}
+	return n, u.err
+}
+
+func (u *upload) beginRead() error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.err != nil {
+		return u.err
+	}
+	if u.reading, u.active = true, time.Now(); u.limit > 0 {
+		if u.timer == nil {
+			u.timer = time.AfterFunc(u.limit, u.cutIfStalled)
+		} else {
+			u.timer.Reset(u.limit)
+		}
+	}
+	return nil
+}
+
+// uploadError adds the status to the error of a request body.
+func uploadError(err error) error {
+	if err == io.EOF { //nolint:errorlint // readers return it unwrapped
+		return err
+	}
+	status := http.StatusBadRequest
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		status = http.StatusRequestEntityTooLarge
+	}
+	return &httpmsg.StatusError{Status: status, Err: fmt.Errorf("reading the request body: %w", err)}
+}
+
+// cutIfStalled ends a read that has taken too long.
+func (u *upload) cutIfStalled() {
+	if u == nil {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.reading || u.err != nil || u.limit == 0 || time.Since(u.active) < u.limit {
+		return
+	}
+	u.err = &httpmsg.StatusError{Status: http.StatusGatewayTimeout, Err: fmt.Errorf("%w for %s", httpmsg.ErrStalled, u.limit)}
+	if u.w != nil {
+		_ = http.NewResponseController(u.w).SetReadDeadline(time.Unix(1, 0)) // without support, the next part ends the read
+	}
+}
+
+// stallsAt returns when the pending read is cut off.
+func (u *upload) stallsAt() time.Time {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.active.Add(u.limit)
+}
+
+// unlimit lets the upload pause for as long as it likes, as that of a two-way stream may.
+func (u *upload) unlimit() {
+	if u == nil {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.limit = 0; u.timer != nil {
+		u.timer.Stop()
+	}
+}
+
+// progress is the state of an upload.
+type progress struct {
+	active     time.Time
+	unfinished bool
+	slow       bool  // it is unfinished, and the client has paused
+	waiting    bool  // for the client
+	err        error // a *StatusError, or nil
+}
+
+func (u *upload) progress() progress {
+	if u == nil {
+		return progress{}
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.err == io.EOF { //nolint:errorlint // it is stored unwrapped
+		return progress{active: u.active}
+	}
+	paused := u.paused || u.reading && time.Since(u.active) >= longWait
+	return progress{active: u.active, unfinished: u.left != 0, slow: u.left != 0 && paused, waiting: u.reading, err: u.err}
+}
+
+// after returns when the upload was last active, or t if that is later.
+func (p progress) after(t time.Time) time.Time {
+	if p.active.After(t) {
+		return p.active
+	}
+	return t
+}
+
+// stallLimit is how long an upload to the service may pause, or 0.
+func (s *Service) stallLimit() time.Duration {
+	limit := s.Resource.RequestTimeout
+	if own := s.settings.Transport.ResponseHeaderTimeout; own != nil {
+		limit = *own
+	}
+	total := s.Resource.TotalTimeout
+	return time.Duration(min(cmp.Or(limit, total), cmp.Or(total, limit)))
+}

@@ -1,0 +1,272 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/http1"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+)
+
+// longWait separates a wait that an upstream or a client has noticed from the ordinary time of a request.
+const longWait = 500 * time.Millisecond
+
+// Attempts records the attempts of one request, which can go to several services.
+type Attempts struct {
+	// Fault is the last failure, or nil. Another upstream may have served the request after it.
+	Fault *Fault
+	// OnResult, unless it is nil, gets each error and the final response. It may replace the body.
+	OnResult func(*http.Response, error)
+	target   *Target // of the last attempt, or nil
+
+	// Outcome is that of the last exchange, or 0 if there was none.
+	Outcome tail.Outcome
+	// Status replaces the status that the client has got in statistics, unless it is 0.
+	Status uint16
+	resent uint8 // attempts after an upstream may have seen the request
+}
+
+// Fault is an attempt that got no response, a broken one, a 5xx or one with a status of retryOn.
+type Fault struct {
+	// URL is that of the upstream, without its query. It is empty if the service had no upstream to try.
+	URL string
+	// Err says what happened. It is nil if the upstream has responded with Status.
+	Err    error
+	Status int
+}
+
+// Upstream returns the address of the upstream that was tried last, or "".
+func (a *Attempts) Upstream() string {
+	if a.target == nil {
+		return ""
+	}
+	return a.target.Dial
+}
+
+// evidence is what an attempt has shown about the health of its upstream.
+type evidence uint8
+
+const (
+	inconclusive evidence = iota
+	healthy
+	troubled    // it counts toward skipping, but not for passive checks
+	suspect     // it has failed on a working connection, which a request can cause
+	unreachable // there was no connection
+)
+
+// verdict is the result of an attempt. Each attempt has one, which health, statistics and the request's outcome read.
+type verdict struct {
+	outcome  tail.Outcome
+	status   int  // for statistics
+	replaces bool // status differs from the one that the client gets
+	evidence evidence
+	listed   bool   // unhealthy_status or unhealthy_latency applies
+	fault    *Fault // nil unless the upstream has failed
+}
+
+// judgeFailure returns the verdict on an attempt without a response, and the error of its request.
+func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error) {
+	upload := x.timeouts.upload.progress()
+	if v, ok := judgeUpload(ctx, upload); ok {
+		return v, upload.err
+	}
+	v := verdict{outcome: tail.Upstream, status: http.StatusBadGateway}
+	failure, _ := errors.AsType[net.Error](err)
+	timedOut := failure != nil && failure.Timeout()
+	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !isDialError(err) // perhaps behind other requests
+	switch {
+	case ctx.Err() != nil:
+		return x.judgeDeparture(upload), x.describe(fmt.Errorf("the client left after %s without a response: %w", x.waited.Round(time.Millisecond), err))
+	case x.Stage == http1.Rejected && !timedOut:
+		return verdict{outcome: tail.Gateway, status: http.StatusBadGateway}, x.describe(err)
+	case x.Refused:
+		v.evidence = troubled
+	case x.Stage == http1.Connecting && queued:
+	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
+		v.evidence = unreachable
+	case x.Stage == http1.Connecting, timedOut:
+		v.evidence, v.listed = x.suspicion(true), x.passive().tooSlow(x.waited)
+	case upload.slow: // upstreams close connections to slow clients
+	case x.Stale && x.waited < longWait && x.tracker != nil && !x.tracker.lostAgain(x.began):
+	case upload.unfinished: // an upstream may also reject an upload by closing
+		v.evidence = troubled
+	default:
+		v.evidence = x.suspicion(x.waited >= longWait)
+	}
+	v.fault = &Fault{URL: x.target.label(), Err: x.describe(err)}
+	return v, v.fault.Err
+}
+
+func isDialError(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
+}
+
+// judgeUpload returns the verdict on an attempt whose request body has failed, if it has.
+func judgeUpload(ctx context.Context, upload progress) (verdict, bool) {
+	failure, ok := errors.AsType[*httpmsg.StatusError](upload.err)
+	switch {
+	case !ok:
+		return verdict{}, false
+	case errors.Is(failure, httpmsg.ErrStalled):
+		return verdict{outcome: tail.Client, status: http.StatusRequestTimeout, replaces: true}, true
+	case ctx.Err() != nil:
+		return verdict{outcome: tail.Client, status: httpmsg.StatusClientClosed, replaces: true}, true
+	}
+	return verdict{outcome: tail.Client, status: failure.Status, replaces: true}, true
+}
+
+// judgeDeparture returns the verdict on an attempt whose client has left before the response. That names an upstream
+// that has kept the client waiting, but counts against it only if it has not even accepted the connection.
+func (x *Exchange) judgeDeparture(upload progress) verdict {
+	v := verdict{outcome: tail.Client, status: httpmsg.StatusClientClosed}
+	if x.waited < longWait || upload.waiting {
+		return v
+	}
+	v.outcome = tail.Upstream
+	v.fault = &Fault{URL: x.target.label(), Err: x.describe(fmt.Errorf("no response within the %s that the client waited", x.waited.Round(time.Millisecond)))}
+	if x.Stage == http1.Connecting && x.waited >= firstSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
+		v.evidence = x.suspicion(true) // clients may give up before connectTimeout
+	}
+	return v
+}
+
+// suspicion is the evidence of a failure on a working connection. If the upstream has served other requests during a
+// long attempt, the failure belongs to this request.
+func (x *Exchange) suspicion(long bool) evidence {
+	if long && x.tracker != nil && x.tracker.served.Load() != x.served {
+		return inconclusive
+	}
+	return suspect
+}
+
+// judgeStatus returns the verdict on an attempt by the status of its response.
+func (x *Exchange) judgeStatus(status int) verdict {
+	v := verdict{outcome: tail.Success, status: status, evidence: healthy}
+	if status >= http.StatusBadRequest {
+		v.outcome = tail.Client
+	}
+	if status >= http.StatusInternalServerError {
+		v.outcome = tail.Upstream
+	}
+	if x.retriesOn(status) {
+		if v.evidence = inconclusive; v.outcome == tail.Upstream { // a 429 may concern one client
+			v.evidence = troubled
+		}
+	}
+	if v.outcome == tail.Upstream || v.evidence != healthy {
+		v.fault = &Fault{URL: x.target.label(), Status: status}
+	}
+	if checks := x.passive(); checks.counts() {
+		upload := x.timeouts.upload.progress()
+		v.listed = upload.err == nil && !upload.waiting && (checks.listsStatus(status) || checks.tooSlow(x.waited))
+	}
+	return v
+}
+
+// judgeBody returns the verdict on an attempt whose response header was acceptable, when its request has ended.
+func (x *Exchange) judgeBody(ctx context.Context, end bodyEnd) verdict {
+	v := x.judgeStatus(end.status)
+	upload := x.timeouts.upload.progress()
+	switch {
+	case end.grpc != nil:
+		v = x.judgeGRPC(end.grpc)
+	case end.complete:
+	case upload.err != nil:
+		v, _ = judgeUpload(ctx, upload)
+	case ctx.Err() != nil && end.sized && v.outcome == tail.Success: // leaving is the normal end of a stream
+		v.outcome, v.status, v.replaces = tail.Client, httpmsg.StatusClientClosed, true
+	case ctx.Err() == nil && end.err != nil:
+		v = verdict{outcome: tail.Upstream, status: http.StatusBadGateway, replaces: true}
+		v.fault = &Fault{URL: x.target.label(), Err: x.describe(fmt.Errorf("the response with status %d broke off: %w", end.status, end.err))}
+		if !end.heldUp && !upload.slow { // upstreams close connections to slow clients
+			v.evidence = x.suspicion(time.Since(x.began) >= longWait)
+		}
+	}
+	return v
+}
+
+// judgeGRPC returns the verdict on a gRPC call that has failed.
+func (x *Exchange) judgeGRPC(code *grpcCode) verdict {
+	v := verdict{outcome: tail.Client, status: code.status, replaces: true, evidence: healthy}
+	if code.status >= http.StatusInternalServerError {
+		v.outcome, v.fault = tail.Upstream, &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
+	}
+	v.listed = !code.clients && x.passive().listsStatus(code.status)
+	return v
+}
+
+// record applies the verdict on the current attempt.
+func (x *Exchange) record(v verdict) {
+	x.pending = false
+	svc, stats := x.Service.Resource, x.Service.Stats
+	stats.statuses.Add(v.status)
+	x.pools.Traffic.Changed(traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}, &stats.meter, stats)
+	x.conclude(v)
+	if v.evidence == unreachable {
+		for _, l := range x.pool.lookups {
+			l.hurry()
+		}
+	}
+	if x.tracker != nil {
+		x.recordHealth(v)
+	}
+}
+
+// conclude makes a verdict the outcome of the request, unless another follows.
+func (x *Exchange) conclude(v verdict) {
+	x.Attempts.Outcome, x.Attempts.Status = v.outcome, 0
+	if v.replaces {
+		x.Attempts.Status = uint16(v.status) //nolint:gosec // a status has three digits
+	}
+	if v.fault != nil {
+		x.Attempts.Fault = v.fault
+	}
+}
+
+// recordHealth applies a verdict to the upstream. One request counts at most once against each.
+func (x *Exchange) recordHealth(v verdict) {
+	h, failed := x.tracker, v.evidence >= troubled
+	if failed || v.fault != nil && (x.retriesOn(v.fault.Status) || v.status == http.StatusBadGateway && v.fault.Err != nil) {
+		h.failures.Add(1)
+	}
+	x.endProbe(failed || v.listed)
+	if v.evidence == healthy {
+		h.succeeded()
+	}
+	if !failed && !v.listed || slices.Contains(x.blamed, h) {
+		return
+	}
+	x.blamed = append(x.blamed, h)
+	if failed {
+		cause := v.fault.Err
+		if cause == nil {
+			cause = fmt.Errorf("%s responded with %d", x.target.Dial, v.fault.Status)
+		}
+		h.failed(x.began, cause, v.evidence == unreachable)
+	}
+	switch {
+	case v.listed || v.evidence == unreachable:
+		h.count(x.passive(), true)
+	case v.evidence == suspect:
+		x.suspects = append(x.suspects, h)
+	}
+}
+
+// countSuspects gives passive checks the failures on working connections. If several upstreams have failed in that way
+// and none has responded, the request is the likely cause.
+func (x *Exchange) countSuspects(responded bool) {
+	if responded || len(x.suspects) == 1 {
+		for _, h := range x.suspects {
+			h.count(x.passive(), false)
+		}
+	}
+	x.suspects = nil
+}

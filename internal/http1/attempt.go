@@ -1,0 +1,206 @@
+package http1
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
+	"strings"
+	"sync"
+)
+
+// Attempt holds the options of one call of [Transport.Send], and what that has found out.
+type Attempt struct {
+	// Fresh avoids idle connections.
+	Fresh bool
+	// Interim gets 1xx responses. It may be nil.
+	Interim func(status int, header textproto.MIMEHeader) error
+	// Body provides the body of the request again, and may be nil.
+	Body Rewinder
+
+	// Stage is how far the request has got.
+	Stage Stage
+	// Stale reports that a reused HTTP/1.1 connection was lost before the first byte of a response. The upstream has
+	// probably closed it as idle.
+	Stale bool
+	// Refused reports that an HTTP/2 upstream has refused the stream twice. Stage is then Connecting.
+	Refused bool
+	// Conn is the connection, from the stage Connected on.
+	Conn net.Conn
+}
+
+// Stage is the progress of an [Attempt].
+type Stage uint8
+
+// The stages, in order. From Connected on, the upstream may have seen the request.
+const (
+	Rejected   Stage = iota // the request is invalid, or was canceled before it began
+	Connecting              // it has no connection yet
+	Connected               // it has one, but its header is not known to have been written
+	Sent                    // its header has been written
+)
+
+// Rewinder is a request body that can be sent again after an HTTP/2 upstream has said that it has not processed it.
+type Rewinder interface {
+	// Record is called before the body is read for an HTTP/2 connection. From then on, Close must end a pending Read.
+	Record()
+	// Rewind returns the body from its start.
+	Rewind() (io.ReadCloser, error)
+}
+
+// Send is RoundTrip for a caller that decides on retries itself. It never repeats a request that an upstream may have
+// processed, and ignores the traces of the request's context.
+func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) {
+	if !t.able || !t.ordinary(req) {
+		return t.delegate(req, a)
+	}
+	for reuse := !a.Fresh; ; reuse = false {
+		a.Stage = Connecting
+		c, err := t.connection(req, nil, reuse)
+		if err == errHTTP2 { //nolint:errorlint // it is not wrapped
+			t.http2.Store(req.URL.Host, true)
+			return t.delegate(req, a)
+		}
+		if err != nil {
+			closeContent(req)
+			return nil, err
+		}
+		a.Stage, a.Conn = Sent, c.nc
+		res, err := c.roundTrip(req, &httptrace.ClientTrace{Got1xxResponse: a.Interim})
+		lost, ok := errors.AsType[lostError](err)
+		switch {
+		case !ok:
+			return res, err
+		case lost.unsent && c.used && !hasContent(req):
+			continue
+		case lost.unsent:
+			a.Stage = Connected
+		}
+		a.Stale = c.used
+		return nil, lost.error
+	}
+}
+
+var (
+	errStale   = errors.New("the upstream closed a reused connection without a response")
+	errRefused = errors.New("the upstream has refused the stream")
+)
+
+// delegate is Send through the other RoundTripper.
+func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, error) {
+	if a.Fresh {
+		t.settings.CloseIdleConnections()
+	}
+	ctx, cancel := context.WithCancelCause(req.Context()) // the context of the request releases it
+	d := &delegation{
+		body: a.Body, cancel: cancel, replays: isSafe(req.Method) || hasIdempotencyKey(req),
+		onlyHTTP2: t.settings.Protocols != nil && !t.settings.Protocols.HTTP1(),
+	}
+	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: d.getConn, GotConn: d.gotConn, WroteHeaders: d.wroteHeaders, GotFirstResponseByte: d.gotByte, Got1xxResponse: a.Interim,
+	}))
+	if a.Body != nil {
+		out.GetBody = d.rewind
+	}
+	res, err := t.others.RoundTrip(out)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	a.Stage, a.Conn = d.stage, d.conn
+	timeout, _ := errors.AsType[net.Error](err)
+	switch {
+	case err == nil:
+		a.Stage = Sent
+	case d.stopped == errRefused: //nolint:errorlint // it is not wrapped
+		a.Stage, a.Refused, err = Connecting, true, errRefused
+	case d.stopped != nil:
+		a.Stale, err = true, errStale
+	case d.stage == Connected && d.http2 && (strings.Contains(err.Error(), "invalid ") || strings.Contains(err.Error(), "header list larger")):
+		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection, and its errors have no type
+	case d.stage >= Connected && d.reused && !d.http2 && !d.responding && ctx.Err() == nil:
+		a.Stale = timeout == nil || !timeout.Timeout()
+	}
+	return res, err
+}
+
+// delegation follows a request through [http.Transport]. That resends some requests on one idle connection after
+// another, and a refused stream for a minute. It has no option to prevent either.
+type delegation struct {
+	body      Rewinder
+	onlyHTTP2 bool
+	replays   bool // net/http resends the request on HTTP/1.1 even after it has been written
+	cancel    context.CancelCauseFunc
+
+	mu         sync.Mutex
+	stage      Stage
+	conn       net.Conn
+	reused     bool
+	http2      bool
+	responding bool
+	repeated   bool  // the request has had this connection before
+	stopped    error // why net/http was not allowed to resend the request, or nil
+}
+
+// mayResend is called before net/http sends the request, perhaps again. The caller holds mu.
+func (d *delegation) mayResend() bool {
+	switch {
+	case d.stage != Sent:
+	case d.http2 && d.repeated:
+		d.stopped = errRefused
+	case !d.http2 && d.replays:
+		d.stopped = errStale
+	}
+	if d.stopped != nil {
+		d.cancel(d.stopped)
+	}
+	return d.stopped == nil
+}
+
+func (d *delegation) rewind() (io.ReadCloser, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.mayResend() {
+		return nil, d.stopped
+	}
+	return d.body.Rewind()
+}
+
+func (d *delegation) getConn(string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.mayResend() {
+		d.stage = Connecting
+	}
+}
+
+func (d *delegation) gotConn(info httptrace.GotConnInfo) {
+	secure, _ := info.Conn.(*tls.Conn)
+	http2 := d.onlyHTTP2 || secure != nil && secure.ConnectionState().NegotiatedProtocol == "h2"
+	if http2 && d.body != nil {
+		d.body.Record()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case d.stopped == nil:
+		d.repeated = d.conn == info.Conn
+		d.stage, d.conn, d.reused, d.http2 = Connected, info.Conn, info.Reused, http2
+	case !http2: // HTTP/1.1 writes a request before it looks at the context
+		info.Conn.Close() //nolint:errcheck // it was idle
+	}
+}
+
+func (d *delegation) wroteHeaders() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.stage = Sent
+}
+
+func (d *delegation) gotByte() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.responding = true
+}

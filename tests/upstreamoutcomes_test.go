@@ -1,0 +1,261 @@
+package tests
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/net/http2"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/http1/http1test"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// dial opens a connection to the site, and writes to it.
+func (g *gateway) dial(format string, args ...any) (net.Conn, *bufio.Reader) {
+	g.t.Helper()
+	conn, err := new(net.Dialer).DialContext(g.t.Context(), "tcp", strings.TrimPrefix(g.Site, "http://"))
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	g.t.Cleanup(func() { _ = conn.Close() })
+	fmt.Fprintf(conn, format, args...)
+	return conn, bufio.NewReader(conn)
+}
+
+// The statistics and the access log have the same outcome for each way in which a request can end.
+func TestOutcomes(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, strings.Replace(caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}", 1))
+	up, arrived := harness.NewUpstream(t, "up", harness.HTTP), make(chan struct{}, 1)
+	g.service("up", nil, up.URL)
+	g.service("half", nil, "http://"+listen(t, func(c net.Conn) {
+		closeAfterRequest(c)
+		fmt.Fprint(c, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf")
+	}))
+	g.service("hung", nil, "http://"+listen(t, func(c net.Conn) {
+		closeAfterRequest(c)
+		arrived <- struct{}{}
+		_, _ = io.Copy(io.Discard, c)
+	}))
+	g.module("tag", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Tag", "1") }`)
+	g.route("status", "up", "", nil)
+	g.route("broken", "half", "", nil)
+	g.route("hooked", "half", "", fields{"use": []fields{{"module": "tag"}}})
+	g.route("hung", "hung", "", fields{"use": []fields{{"module": "tag"}}})
+	g.route("thrown", "up", `export const responseModifier = () => { throw new Error("no") }`, nil)
+	g.route("guarded", "up", "", fields{"use": []fields{{"key-auth": fields{}}}})
+	g.route("garbled", "up", "", nil)
+	for _, tt := range []struct{ route, query, want string }{
+		{"status", "?status=404", "404 client "},
+		{"status", "?status=500", "500 upstream the upstream responded with 500"},
+		{"broken", "", "502 upstream .*broke off"},
+		{"hooked", "", "502 upstream .*broke off"},
+		{"hung", "", "499 (client|upstream) .*the client left"},
+		{"thrown", "", "500 script "},
+		{"guarded", "", "401 policy "},
+		{"garbled", "", "400 client .*request body"},
+	} {
+		before := len(queryFailures(g, tt.route))
+		switch tt.route {
+		case "garbled":
+			g.dial("POST /garbled HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\nzz\r\n")
+		case "hung":
+			ctx, cancel := context.WithCancel(t.Context())
+			go func() { <-arrived; cancel() }()
+			_, _ = harness.Do(ctx, harness.Request{URL: g.Site + "/hung"})
+		default:
+			_, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/" + tt.route + tt.query})
+		}
+		e := g.awaitFailures("route="+tt.route, before+1)[0]
+		if got := fmt.Sprint(e.Status, " ", e.Outcome, " ", e.Reason); !regexp.MustCompile("^" + tt.want).MatchString(got) {
+			t.Errorf("%s: got %q, want %q", tt.route, got, tt.want)
+		}
+		if err := g.AwaitLog(fmt.Sprintf(`"route":%q.*"outcome":%q`, tt.route, e.Outcome)); err != nil {
+			t.Error(err)
+		}
+	}
+	g.awaitCounts("/services", "default/half 0 0 2", "default/up 1 2 1", "default/hung 0 1 0")
+}
+
+func queryFailures(g *gateway, route string) []tail.Event {
+	return queryStats[traffic.Failures](g, "/failures?route="+route).Events
+}
+
+// Services and a reverse proxy at one address each have their own passive checks. Caddy's list and metric show them.
+func TestPassiveChecksAreSeparate(t *testing.T) {
+	t.Parallel()
+	up, other := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
+	g := startGateway(t, strings.Replace(caddyfile, "\tdgate\n}", "route {\nreverse_proxy /own "+up.URL+" {\nfail_duration 1h\nunhealthy_status 503\n}\ndgate\n}\n}", 1))
+	for name, url := range map[string]string{"a": up.URL, "b": up.URL, "c": other.URL} {
+		g.service(name, fields{"proxy": fields{"health_checks": fields{"passive": fields{"fail_duration": "1h", "unhealthy_status": []int{503}}}}}, url)
+		g.route(name, name, "", nil)
+	}
+	var got []int
+	for _, path := range []string{"/a?status=503", "/a", "/b", "/own", "/own?status=503", "/own", "/b", "/c?status=503"} {
+		got = append(got, g.do(harness.Request{URL: path}).Status)
+	}
+	if want := []int{503, 503, 200, 200, 503, 503, 200, 503}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	var list []struct {
+		Address string
+		Fails   int
+	}
+	err := json.Unmarshal([]byte(g.do(harness.Request{URL: g.Admin + "/reverse_proxy/upstreams"}).Body), &list)
+	address := strings.TrimPrefix(other.URL, "http://")
+	if want := fmt.Sprintf("[{%s 2} {%s 1}]", strings.TrimPrefix(up.URL, "http://"), address); err != nil || fmt.Sprint(list) != want {
+		t.Errorf("got %v, %v, want %s", list, err, want)
+	}
+	g.shows(t, "/metrics", fmt.Sprintf("caddy_reverse_proxy_upstreams_healthy{upstream=%q} 0", address))
+}
+
+// A GET that makes the upstream close its connections arrives retries+1 times, however many of them are idle.
+func TestAttemptsAreBounded(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	kinds := maps.Clone(proxyKinds)
+	kinds["limited"] = fields{"transport": fields{"protocol": "http", "max_conns_per_host": 100}} // net/http sends all of its requests
+	for kind, proxy := range kinds {
+		var arrivals atomic.Int32
+		var together sync.WaitGroup
+		g.service(kind, fields{"retries": 5, "proxy": proxy}, "http://"+listen(t, func(c net.Conn) {
+			for requests := bufio.NewReader(c); ; fmt.Fprint(c, "HTTP/1.1 204 No Content\r\n\r\n") {
+				r, err := http.ReadRequest(requests)
+				if err != nil || r.URL.Path == "/fatal" && arrivals.Add(1) > 0 {
+					return
+				}
+				together.Done()
+				together.Wait()
+			}
+		}))
+		g.route(kind, kind, "", nil)
+		var clients sync.WaitGroup
+		together.Add(10)
+		for range 10 {
+			clients.Go(func() { _, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/" + kind}) })
+		}
+		clients.Wait()
+		if got := g.do(harness.Request{URL: "/" + kind + "/fatal"}); got.Status != http.StatusBadGateway || arrivals.Load() != 6 {
+			t.Errorf("%s: %d after %d arrivals", kind, got.Status, arrivals.Load())
+		}
+	}
+}
+
+// A stalled upload gets 504 and loses its connection, whether it is streamed or buffered.
+func TestStalledUploadIsCutOff(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	for prefix, settings := range map[string]fields{"streamed": {"requestTimeout": "100ms"}, "retried": {"totalTimeout": "100ms", "retryOn": []int{503}}} {
+		g.eachKind(t, prefix, settings, []string{up.URL, up.URL + "/2"}, func(t *testing.T, g *gateway, name string) {
+			g.route("hooked-"+name, name, `export const errorHandler = () => {}`, nil)
+			for _, route := range []string{name, "hooked-" + name} {
+				for _, framing := range []string{"Content-Length: 100\r\n\r\nx", "Content-Length: 100000\r\n\r\nx", "Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n"} {
+					_, response := g.dial("POST /%s HTTP/1.1\r\nHost: a\r\n%s", route, framing)
+					if all, err := io.ReadAll(response); !strings.HasPrefix(string(all), "HTTP/1.1 504") {
+						t.Errorf("%s, %q: %q, %v", route, framing, all, err)
+					}
+				}
+			}
+		})
+	}
+}
+
+// A response that overtakes its request ends the connection, so the rest of the body is never taken for a request. Other
+// responses keep it.
+func TestUnreadBodiesAndKeepAlive(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g.service("up", nil, up.URL)
+	g.service("early", nil, "http://"+listen(t, func(c net.Conn) {
+		if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
+			_, _ = r.Body.Read(make([]byte, 1))
+			fmt.Fprint(c, "HTTP/1.1 204 No Content\r\n\r\n")
+			_, _ = io.Copy(io.Discard, c)
+		}
+	}))
+	g.route("up", "up", "", nil)
+	g.route("early", "early", "", nil)
+	g.route("guarded", "up", "", fields{"use": []fields{{"key-auth": fields{}}}})
+	g.route("short", "", `export const requestHandler = () => new Response("x")`, nil)
+	g.route("long", "", `export const requestHandler = () => new Response("x".repeat(10000))`, nil)
+	for _, route := range []string{"up", "guarded", "short", "long"} {
+		_, responses := g.dial("POST /%s HTTP/1.1\r\nHost: a\r\nContent-Length: 9000\r\n\r\n%sGET /short HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", route, strings.Repeat("x", 9000))
+		if all, err := io.ReadAll(responses); strings.Count(string(all), "HTTP/1.1 ") != 2 {
+			t.Errorf("%s: %.300q, %v", route, all, err)
+		}
+	}
+	const smuggled = "GET /up HTTP/1.1\r\nHost: a\r\n\r\n"
+	before := up.Requests()
+	conn, responses := g.dial("POST /early HTTP/1.1\r\nHost: a\r\nContent-Length: 9000\r\n\r\nx")
+	res, err := http.ReadResponse(responses, nil) //nolint:bodyclose // it has none
+	if err != nil || res.StatusCode != http.StatusNoContent || !res.Close {
+		t.Fatal(res, err)
+	}
+	fmt.Fprint(conn, smuggled)
+	if rest, _ := io.ReadAll(responses); len(rest) > 0 || up.Requests() != before {
+		t.Errorf("after the response: %q", rest)
+	}
+}
+
+// What HTTP/2 does differently is not taken for a failure, and an upstream that refuses streams is passed over.
+func TestHTTP2Upstreams(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	up := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", "2")
+		if fmt.Fprint(w, "ok"); r.URL.Path == "/open" {
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}
+	}))
+	up.Config.Protocols = new(http.Protocols)
+	up.Config.Protocols.SetUnencryptedHTTP2(true)
+	up.Start()
+	defer up.Close()
+	refusing := listen(t, func(c net.Conn) {
+		_, _ = io.ReadFull(c, make([]byte, len(http2.ClientPreface)))
+		frames := http2.NewFramer(c, c)
+		_ = frames.WriteSettings()
+		for frame, err := frames.ReadFrame(); err == nil; frame, err = frames.ReadFrame() {
+			if frame.Header().Type == http2.FrameHeaders {
+				_ = frames.WriteRSTStream(frame.Header().StreamID, http2.ErrCodeRefusedStream)
+			}
+		}
+	})
+	working := "h2c://" + up.Listener.Addr().String()
+	g.service("up", fields{"proxy": fields{"flush_interval": -1}}, working)
+	g.route("up", "up", "", nil)
+	for _, request := range []string{"GET /up/open HTTP/1.1", "GET /up HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c"} {
+		conn, responses := g.dial("%s\r\nHost: a\r\n\r\n", request)
+		res, err := http.ReadResponse(responses, nil) //nolint:bodyclose // with the connection
+		if err != nil || http1test.Outcome(res) != "200 ok" {
+			t.Errorf("%q: %v, %v", request, res, err)
+		}
+		_ = conn.Close()
+	}
+	g.awaitCounts("/routes", "default/up 2 0 0")
+	for name, body := range map[string]string{"empty": "", "full": strings.Repeat("x", 8000)} {
+		g.service(name, nil, "h2c://"+refusing, working)
+		g.route(name, name, "", nil)
+		if res := g.do(harness.Request{Method: http.MethodPost, URL: "/" + name, Body: strings.NewReader(body)}); res.Body != "ok" || g.health(name).Upstreams[0].Fails != 1 {
+			t.Errorf("%s: %s, %+v", name, res, g.health(name))
+		}
+	}
+}
