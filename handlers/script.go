@@ -143,7 +143,7 @@ func (h *Script) Cleanup() error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
-	if upload := request.GuardUpload(w, r); upload != nil {
+	if upload := request.GuardUpload(w, r, true); upload != nil {
 		w = upload
 		defer upload.End()
 	}

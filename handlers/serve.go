@@ -25,6 +25,8 @@ type routing struct {
 	began   time.Time
 }
 
+func (r *routing) scripted() bool { return r.Err == nil && r.Match.RunsScripts() }
+
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if h.closing != nil && isEventSource(r) {
@@ -41,7 +43,7 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		}
 		return h.fallThroughVerified(&route, out, r, next)
 	}
-	if upload := request.GuardUpload(w, r); upload != nil {
+	if upload := request.GuardUpload(w, r, route.scripted()); upload != nil {
 		out.ResponseWriter = upload
 		defer upload.End()
 	}
@@ -67,6 +69,9 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		}
 		if out.Complete = written; written {
 			return nil
+		}
+		if route.state.Consumed && r.GetBody == nil {
+			r.Body = request.ConsumedBody{}
 		}
 		err = request.HandlerError(out, err, h.debug)
 		return err
@@ -176,7 +181,7 @@ func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Reques
 // record reports a finished request to the metrics, the candidate, the statistics and tail.
 func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, err error) {
 	gw, state, took := h.app.Gateway(), route.state, time.Since(route.began)
-	status := state.Conclude(out, err, route.Err == nil && route.Match.RunsScripts())
+	status := state.Conclude(out, err, route.scripted())
 	if route.Err != nil {
 		gw.CountUnmatched(&route.Match, status, took)
 	} else {

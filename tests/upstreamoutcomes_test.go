@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -257,5 +258,50 @@ func TestHTTP2Upstreams(t *testing.T) {
 		if res := g.do(harness.Request{Method: http.MethodPost, URL: "/" + name, Body: strings.NewReader(body)}); res.Body != "ok" || g.health(name).Upstreams[0].Fails != 1 {
 			t.Errorf("%s: %s, %+v", name, res, g.health(name))
 		}
+	}
+}
+
+// A request body that a module or an error route gets is whole, or fails.
+func TestBodiesOutsideTheProxy(t *testing.T) {
+	t.Parallel()
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g := startGateway(t, strings.Replace(caddyfile, "\tdgate\n}", "\tdgate\nhandle_errors 502 {\nreverse_proxy "+up.URL+"\n}\n}", 1))
+	g.route("echo", "", `export default { fetch: (request) => new Response(request.body, { status: 400 }) }`, nil)
+	if res := g.do(harness.Request{Method: http.MethodPost, URL: "/echo", Body: strings.NewReader("body")}); res.Status != http.StatusBadRequest || res.Body != "body" {
+		t.Errorf("a module that echoes with 400: %s", res)
+	}
+	g.service("closing", nil, "http://"+listen(t, closeAfterRequest))
+	g.route("closing", "closing", "", nil)
+	if res := g.do(harness.Request{Method: http.MethodPost, URL: "/closing", Body: io.MultiReader(strings.NewReader("body"))}); res.Status != http.StatusBadGateway {
+		t.Errorf("an error route after the body was sent: %s", res)
+	}
+	g.service("up", fields{"requestTimeout": "100ms"}, up.URL)
+	g.route("reading", "up", `export const requestModifier = async (ctx) => { await ctx.request().readBody() }`, nil)
+	g.route("passing", "", `import { service } from "dgate"
+		export default { fetch: (request) => service("up").fetch("/", { method: "POST", body: request.body }) }`, nil)
+	for _, route := range []string{"reading", "passing"} {
+		g.dial("POST /%s HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\nx", route)
+		if e := g.awaitFailures("route="+route, 1)[0]; e.Status != http.StatusRequestTimeout || e.Outcome != "client" {
+			t.Errorf("a stalled upload: %+v", e)
+		}
+	}
+}
+
+// read_timeout runs during an upload, but that does not count against the upstream.
+func TestReadTimeoutDuringUpload(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	up := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
+	g.service("s", fields{"requestTimeout": "1m", "proxy": fields{"transport": fields{"protocol": "http", "read_timeout": "1ms"}}}, "http://"+up)
+	g.route("r", "s", "", nil)
+	conn, _ := g.dial("POST /r HTTP/1.1\r\nHost: a\r\nContent-Length: 100000000\r\n\r\n")
+	g.eventually(func() error {
+		if fmt.Fprint(conn, "x"); len(queryFailures(g, "r")) == 0 {
+			return errors.New("the request has not failed")
+		}
+		return nil
+	})
+	if h := g.health("s").Upstreams[0]; h.Fails != 0 {
+		t.Errorf("%+v", h)
 	}
 }

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
@@ -17,6 +18,7 @@ func (s *State) Conclude(w *Writer, err error, scripted bool) (status int) {
 
 func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int) {
 	status, proxied := w.FinalStatus(err), int(s.Attempts.Status)
+	upload, _ := w.ResponseWriter.(*Upload)
 	aborted, left := !w.Complete && err == nil, w.Request.Context().Err() != nil
 	if proxied == httpmsg.StatusClientClosed && w.Complete && err == nil && s.Outcome == tail.Client && left {
 		proxied = 0 // the client has left with a complete response
@@ -24,6 +26,8 @@ func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int
 	switch {
 	case proxied != 0 && (s.Outcome == tail.Upstream || s.State.Failure == nil):
 		return s.Outcome, proxied
+	case errors.Is(s.State.Failure, httpmsg.ErrStalled), js.KindOf(s.State.Failure) == js.Timeout && upload.unfinished():
+		return tail.Client, http.StatusRequestTimeout
 	case s.State.Failure != nil && aborted:
 		return tail.Script, http.StatusInternalServerError
 	case s.State.Failure != nil:

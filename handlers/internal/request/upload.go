@@ -29,11 +29,12 @@ const (
 // the next request.
 type Upload struct {
 	caddyhttp.ResponseWriterWrapper
-	request *http.Request
-	body    uploadBody
-	status  int
-	written int
-	settled bool
+	request  *http.Request
+	body     uploadBody
+	status   int
+	written  int
+	settled  bool
+	scripted bool
 }
 
 // uploadBody is the body of the request.
@@ -43,19 +44,20 @@ type uploadBody struct {
 	ended   atomic.Bool // net/http may discard the rest
 	exposed atomic.Bool // it may have done so unnoticed, if an outer handler has flushed the header
 
-	mu      sync.Mutex // held during a read
-	from    io.Reader
-	touched bool
-	left    int64 // negative if the length is unknown
+	touched atomic.Bool // a read has begun
+
+	mu   sync.Mutex // held during a read
+	from io.Reader
+	left int64 // negative if the length is unknown
 }
 
 // GuardUpload replaces the body of r, and returns the writer for its response. The caller must call End. It returns nil
-// for a request that needs no guard.
-func GuardUpload(w http.ResponseWriter, r *http.Request) *Upload {
+// for a request that needs no guard. scripted reports that a module may read the body after any status.
+func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload {
 	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody || r.GetBody != nil {
 		return nil
 	}
-	u := &Upload{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r}
+	u := &Upload{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r, scripted: scripted}
 	u.body.src, u.body.from, u.body.left = r.Body, r.Body, r.ContentLength
 	r.Body = &u.body
 	return u
@@ -65,7 +67,7 @@ func GuardUpload(w http.ResponseWriter, r *http.Request) *Upload {
 func (b *uploadBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.touched = true; b.ended.Load() && !b.whole.Load() {
+	if b.touched.Store(true); b.ended.Load() && !b.whole.Load() {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	n, err := b.from.Read(p)
@@ -128,8 +130,8 @@ func (u *Upload) settle(sending bool) {
 	if b.mu.TryLock() {
 		defer b.mu.Unlock()
 		switch {
-		case b.touched, u.request.Header["Expect"] != nil:
-		case u.status >= http.StatusBadRequest: // a rejection needs no body
+		case b.touched.Load(), u.request.Header["Expect"] != nil:
+		case u.status >= http.StatusBadRequest && !u.scripted: // a rejection needs no body
 			b.ended.Store(true)
 			keep = true
 		case b.left < 0 || b.left > maxDrained:
@@ -176,7 +178,7 @@ func (u *Upload) End() {
 	}
 	if b.mu.TryLock() {
 		defer b.mu.Unlock()
-		if !b.touched {
+		if !b.touched.Load() {
 			if u.request.Body == io.ReadCloser(b) {
 				u.request.Body = b.src
 			}
@@ -188,5 +190,17 @@ func (u *Upload) End() {
 	}
 	u.closeConnection()
 }
+
+// unfinished reports whether the body has been asked for, and has not all arrived. u may be nil.
+func (u *Upload) unfinished() bool { return u != nil && u.body.touched.Load() && !u.body.whole.Load() }
+
+// ConsumedBody replaces a request body that has been read, so that Caddy's error routes do not take the rest for the whole.
+type ConsumedBody struct{}
+
+// Read implements [io.Reader].
+func (ConsumedBody) Read([]byte) (int, error) { return 0, http.ErrBodyReadAfterClose }
+
+// Close implements [io.Closer].
+func (ConsumedBody) Close() error { return nil }
 
 var _ io.ReaderFrom = (*Upload)(nil)

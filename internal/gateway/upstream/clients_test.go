@@ -16,6 +16,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -128,7 +129,7 @@ func (e event) GoString() string {
 // its own working upstream. No request is repeated beyond its bound, and each attempt has one verdict.
 func TestClientsAreIndependent(t *testing.T) {
 	ordinary, others := behaviours()
-	rapid.Check(t, func(rt *rapid.T) {
+	seedtest.Check(t, 100, func(rt *rapid.T) {
 		res, n := drawService(rt), rapid.IntRange(1, 3).Draw(rt, "upstreams")
 		working := rapid.IntRange(1, n).Draw(rt, "working") // the first ones never fail
 		events := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) event {

@@ -180,6 +180,7 @@ func (x *Exchange) finish() {
 	x.release()
 	x.held.drop()
 	x.timeouts.upload.unlimit()
+	x.Attempts.Consumed = x.Attempts.Consumed || !x.timeouts.upload.progress().active.IsZero()
 	x.body.end()
 }
 

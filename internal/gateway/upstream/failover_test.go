@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -25,7 +26,7 @@ type step struct {
 
 // Whatever upstreams do and have done, a request is neither lost nor repeated without permission.
 func TestFailoverInvariants(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	seedtest.Check(t, 100, func(rt *rapid.T) {
 		res := resource.Service{
 			Retries: rapid.IntRange(0, 3).Draw(rt, "retries"), RequestTimeout: resource.Duration(4 * time.Second),
 			RetryTimeout: resource.Duration(rapid.SampledFrom([]time.Duration{0, time.Second}).Draw(rt, "retryTimeout")),

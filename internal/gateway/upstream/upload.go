@@ -89,8 +89,8 @@ func (u *upload) cutIfStalled() {
 		return
 	}
 	u.err = &httpmsg.StatusError{Status: http.StatusGatewayTimeout, Err: fmt.Errorf("%w for %s", httpmsg.ErrStalled, u.limit)}
-	if u.w != nil {
-		_ = http.NewResponseController(u.w).SetReadDeadline(time.Unix(1, 0)) // without support, the next part ends the read
+	if u.w == nil || http.NewResponseController(u.w).SetReadDeadline(time.Unix(1, 0)) != nil {
+		go u.Close() //nolint:errcheck // that of a script ends the read
 	}
 }
 

@@ -30,7 +30,9 @@ type Attempts struct {
 	Outcome tail.Outcome
 	// Status replaces the status that the client has got in statistics, unless it is 0.
 	Status uint16
-	resent uint8 // attempts after an upstream may have seen the request
+	// Consumed reports that an exchange has read from the request body.
+	Consumed bool
+	resent   uint8 // attempts after an upstream may have seen the request
 }
 
 // Fault is an attempt that got no response, a broken one, a 5xx or one with a status of retryOn.
@@ -80,7 +82,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	v := verdict{outcome: tail.Upstream, status: http.StatusBadGateway}
 	failure, _ := errors.AsType[net.Error](err)
 	timedOut := failure != nil && failure.Timeout()
-	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !isDialError(err) // perhaps behind other requests
+	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial") // perhaps behind other requests
 	switch {
 	case ctx.Err() != nil:
 		return x.judgeDeparture(upload), x.describe(fmt.Errorf("the client left after %s without a response: %w", x.waited.Round(time.Millisecond), err))
@@ -91,6 +93,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	case x.Stage == http1.Connecting && queued:
 	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
 		v.evidence = unreachable
+	case timedOut && upload.unfinished && failedIn(err, "read"): // read_timeout also runs during an upload
 	case x.Stage == http1.Connecting, timedOut:
 		v.evidence, v.listed = x.suspicion(true), x.passive().tooSlow(x.waited)
 	case upload.slow: // upstreams close connections to slow clients
@@ -104,9 +107,10 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	return v, v.fault.Err
 }
 
-func isDialError(err error) bool {
+// failedIn reports whether err is that of a network operation.
+func failedIn(err error, operation string) bool {
 	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial"
+	return ok && op.Op == operation
 }
 
 // judgeUpload returns the verdict on an attempt whose request body has failed, if it has.
