@@ -19,6 +19,8 @@ type hostMove struct {
 	from, to string
 	examples []movedHosts // one for each pair of claims
 	moves    func(host string) bool
+	before   *router.Domains
+	after    func() *router.Domains
 }
 
 // movedHosts are hosts that pass from one claim to another. host is one of them.
@@ -58,11 +60,20 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 				rest = noHost
 			}
 		}
-		if rest != noHost {
+		if rest != noHost && !shadowed(m.before, hostClaim{m.from, moved.from}, rest) && !shadowed(m.after(), hostClaim{m.to, moved.to}, rest) {
 			found = append(found, rest)
 		}
 	}
 	return found
+}
+
+// shadowed reports whether the domain of another namespace takes all names of a wildcard from a claim.
+func shadowed(all *router.Domains, c hostClaim, wildcard router.HostKey) bool {
+	name := "x" + string(wildcard)
+	d := all.Find(name)
+	return d != nil && d.Resource.Namespace != c.namespace && c.pattern.Match(name) && slices.ContainsFunc(d.Patterns, func(p resource.HostPattern) bool {
+		return p.Form == resource.HostSuffix && p.Text[0] == '.' && router.HostKey(p.Text).Covers(wildcard)
+	})
 }
 
 // noHost neither covers a key, nor is it covered by a wildcard.
@@ -125,7 +136,7 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 		}
 		move := seen[[2]string{from.namespace, to.namespace}]
 		if move == nil {
-			move = &hostMove{from: from.namespace, to: to.namespace, moves: func(host string) bool {
+			move = &hostMove{from: from.namespace, to: to.namespace, before: e.before.Domains, after: all, moves: func(host string) bool {
 				return from.rival(e.before.Domains, oldFallback, host) == nil && to.rival(all(), newFallback, host) == nil
 			}}
 			seen[[2]string{from.namespace, to.namespace}], moves = move, append(moves, move)

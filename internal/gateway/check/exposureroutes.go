@@ -226,6 +226,11 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 
 // rival returns nil if the router sends a request to the endpoint, and otherwise the paths that go elsewhere with it.
 func (p endpoint) rival(rt *router.Router, q router.Probe, method, path string) *overlap.Set {
+	if method == http.MethodHead && !p.route.Resource.Answers(method) { // it gets HEAD only where it gets GET
+		if other := p.rival(rt, q, http.MethodGet, path); other != nil {
+			return other
+		}
+	}
 	switch c := rt.Find(q, method, path); {
 	case c == nil:
 		return overlap.Path(resource.Pattern{Text: path, Fixed: true})
