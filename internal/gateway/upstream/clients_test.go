@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +115,7 @@ type event struct {
 	upstream int
 	client   *behaviour
 	ordinary bool
+	times    int // that the client repeats its request
 	mode     string
 	edit     *resource.Service
 }
@@ -129,9 +131,9 @@ func (e event) GoString() string {
 // its own working upstream. No request is repeated beyond its bound, and each attempt has one verdict.
 func TestClientsAreIndependent(t *testing.T) {
 	ordinary, others := behaviours()
-	seedtest.Check(t, 100, func(rt *rapid.T) {
+	seedtest.Check(t, 250, func(rt *rapid.T) {
 		res, n := drawService(rt), rapid.IntRange(1, 3).Draw(rt, "upstreams")
-		working := rapid.IntRange(1, n).Draw(rt, "working") // the first ones never fail
+		working := rapid.IntRange(0, n).Draw(rt, "working") // the first ones never fail
 		events := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) event {
 			e := event{
 				pause:    rapid.SampledFrom([]time.Duration{0, 0, 300 * time.Millisecond, 2 * time.Second, 40 * time.Second}).Draw(rt, "pause"),
@@ -139,7 +141,7 @@ func TestClientsAreIndependent(t *testing.T) {
 			}
 			switch kind := rapid.IntRange(0, 9).Draw(rt, "kind"); {
 			case kind < 4:
-				e.client = &others[rapid.IntRange(0, len(others)-1).Draw(rt, "behaviour")]
+				e.client, e.times = &others[rapid.IntRange(0, len(others)-1).Draw(rt, "behaviour")], rapid.SampledFrom([]int{0, maxFails}).Draw(rt, "times")
 			case kind < 7:
 				e.client, e.ordinary = &ordinary[rapid.IntRange(0, len(ordinary)-1).Draw(rt, "request")], true
 			case kind == 7:
@@ -171,10 +173,10 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ev
 	f.checks, res.URLs = func(int) int { return http.StatusOK }, f.service.Resource.URLs
 	f.edit(res)
 	var clients sync.WaitGroup
-	attempts := 0
+	var attempts atomic.Int64
 	for i, e := range events {
 		time.Sleep(e.pause)
-		switch s := f.current(); {
+		switch {
 		case e.edit != nil:
 			e.edit.URLs = res.URLs
 			f.edit(*e.edit)
@@ -182,14 +184,13 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ev
 			f.set(e.upstream, e.mode)
 		default:
 			clients.Go(func() {
-				c := &client{fleet: f, home: &e.upstream}
-				e.client.run(ctx, c)
-				if wrong := c.violation(s, e, working, n); wrong != "" {
-					complain("event %d: %s: %d from %q, %s, after %v", i, wrong, c.status, c.from, c.Outcome, c.visits)
+				for range 1 + e.times {
+					c := &client{fleet: f, home: &e.upstream}
+					if e.client.run(ctx, c); c.violation(e, working, n) != "" {
+						complain("event %d: %s: %d from %q, %s, after %v", i, c.violation(e, working, n), c.status, c.from, c.Outcome, c.visits)
+					}
+					attempts.Add(int64(len(c.visits)))
 				}
-				mu.Lock()
-				defer mu.Unlock()
-				attempts += len(c.visits)
 			})
 		}
 		synctest.Wait()
@@ -203,12 +204,12 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ev
 	}
 	var counts traffic.Counts
 	f.service.Stats.Totals(&counts)
-	verdicts := 0
+	var verdicts int64
 	for _, count := range counts[:len(counts)-len(counts.Histogram())] {
-		verdicts += int(count) //nolint:gosec // it is small
+		verdicts += int64(count) //nolint:gosec // it is small
 	}
-	if verdicts != attempts {
-		complain("%d attempts have %d verdicts", attempts, verdicts)
+	if verdicts != attempts.Load() {
+		complain("%d attempts have %d verdicts", attempts.Load(), verdicts)
 	}
 	if f.pools.buffered.Load() != 0 || slices.ContainsFunc(f.service.Health().Upstreams, func(up TargetHealth) bool { return up.Requests != 0 }) {
 		complain("not released: %d bytes, %+v", f.pools.buffered.Load(), f.service.Health())
@@ -217,8 +218,8 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ev
 }
 
 // violation returns the invariant that the request of an event has broken, or "".
-func (c *client) violation(s *Service, e event, working, n int) string {
-	seen, declined := 0, 0
+func (c *client) violation(e event, working, n int) string {
+	s, seen, declined := c.used, 0, 0
 	for _, v := range c.visits {
 		switch {
 		case v.whole && strings.Trim(v.body, "x") != "", v.whole && e.client.name == "large POST" && len(v.body) != 5000:

@@ -127,6 +127,7 @@ type client struct {
 	cut    chan struct{} // closed when its upload is cut off; may be nil
 
 	Attempts
+	used   *Service
 	status int
 	from   string // the body of the response
 	broken bool   // that has broken off
@@ -135,7 +136,8 @@ type client struct {
 
 func (c *client) serve(r *http.Request) {
 	w := cutWriter{httptest.NewRecorder(), c.cut}
-	err := c.pools.NewExchange(r.Context(), Request{Service: c.current(), OwnPath: true, Canary: c.canary, Attempts: &c.Attempts}).Forward(w, r, c)
+	c.used = c.current()
+	err := c.pools.NewExchange(r.Context(), Request{Service: c.used, OwnPath: true, Canary: c.canary, Attempts: &c.Attempts}).Forward(w, r, c)
 	c.status, c.from = w.Code, w.Body.String()
 	if failure, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		c.status = failure.Status
