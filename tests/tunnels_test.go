@@ -210,6 +210,13 @@ func TestWebSocketsEnd(t *testing.T) {
 		}
 		defer conn.CloseNow() //nolint:errcheck // it is over
 		open[name] = conn
+		// The proxy registers a connection only after the handshake. An echo shows that it has.
+		if err := conn.Write(t.Context(), websocket.MessageText, []byte(name)); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := conn.Read(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if err := g.Stop(); err != nil {
 		t.Fatal(err)
