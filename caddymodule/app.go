@@ -223,7 +223,7 @@ func (a *App) settings() node.Settings {
 	s := node.Settings{
 		Logger: a.logger, KEKs: a.keks, Certificates: a.Certificates, Cluster: a.cluster, Purge: a.policies.Purge,
 		Gateway: gateway.Options{
-			Limits: a.Limits.js(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Resolvers: a.Resolvers,
+			Limits: a.Limits.js(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Precompile: true, Resolvers: a.Resolvers,
 			AllowedDomains: a.allowed, NoDefault: a.DefaultNamespace() == "", Proxies: a.proxy, Scripted: a.proxy.Scripted(), Policies: a.policies,
 		},
 	}

@@ -95,7 +95,7 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 		Logger: zap.NewNop(), Network: cmp.Or[fetch.Network](o.Network, noNetwork{}),
 		Fetch: o.Settings.Fetch, KEKs: o.Settings.KEKs, Gateway: o.Settings.Gateway,
 	}
-	s.ManualSchedules = true
+	s.ManualSchedules, s.Gateway.Precompile = true, false
 	s.Gateway.Discover = false // names resolve on the in-memory network
 	if o.Env != nil {
 		s.Gateway.Env = slices.Collect(maps.Keys(o.Env))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -42,6 +43,11 @@ func (g *Gateway) Load(db *state.DB) (*Follower, error) {
 // Follow compiles changes as they are applied, until ctx is done or the store is closed. It
 // returns an error only if the store cannot be read.
 func (f *Follower) Follow(ctx context.Context) error {
+	var background sync.WaitGroup
+	defer background.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	background.Go(func() { f.builder.gateway.precompile(ctx) })
 	for {
 		waiting, cancel := f.builder.untilOver(ctx)
 		changes, resync, err := f.sub.Next(waiting)
@@ -250,7 +256,8 @@ func (b *builder) publish(index uint64) {
 	b.table = next
 	if again {
 		b.gateway.swap(next)
-		b.release()
+		b.bundles.Keep(bundlesOf(next.compiled()))
+		b.gateway.wakePrecompile()
 	} else {
 		b.gateway.table.Store(next) // which serves the same, and needs the same
 	}
@@ -265,23 +272,4 @@ func (b *builder) warnOfClashes(before, n *Namespace) {
 				zap.String("namespace", n.Resource.Name), zap.String("clash", clash))
 		}
 	}
-}
-
-// release closes the bundles that no route of the table runs.
-func (b *builder) release() {
-	used := map[*script.Bundle]bool{}
-	for n := range b.table.compiled() {
-		for _, s := range n.scheduled {
-			used[s.code] = true
-		}
-		for _, p := range n.Routes {
-			if p.Bundle != nil {
-				used[p.Bundle] = true
-			}
-			for _, s := range p.Chain.ScriptSteps() {
-				used[s.Bundle] = true
-			}
-		}
-	}
-	b.bundles.Keep(used)
 }

@@ -44,6 +44,8 @@ type Options struct {
 	Resolvers []string
 	// Policies compiles the steps and conditions of resources. It may be nil.
 	Policies Policies
+	// Precompile compiles modules in the background instead of on their first request.
+	Precompile bool
 	// Logger is the parent of the loggers of modules. Required.
 	Logger *zap.Logger
 
@@ -74,6 +76,10 @@ type Gateway struct {
 	live    progress
 	pools   upstream.Pools
 
+	swapped     chan struct{} // signals a new table or new options
+	precompiled progress      // changes after each pass over the modules
+	started     atomic.Bool   // see Compiling
+
 	rehearsing sync.Mutex
 	rehearsers map[string]*Rehearser // by the ID of their candidate
 
@@ -85,9 +91,10 @@ type Gateway struct {
 
 // New returns a gateway that has no table until [Gateway.Load].
 func New(engine js.Options, options Options) *Gateway {
-	g := &Gateway{Scripts: script.NewRuntime(engine)}
+	g := &Gateway{Scripts: script.NewRuntime(engine), swapped: make(chan struct{}, 1)}
 	g.Configure(options)
 	g.live.init()
+	g.precompiled.init()
 	return g
 }
 
@@ -122,6 +129,7 @@ func (g *Gateway) Configure(options Options) {
 	options.keep(g.table.Load())
 	g.Scripts.Configure(script.Options{Limits: options.Limits, Env: strings.Join(options.Env, ","), Logger: options.Logger})
 	g.options.Store(&options)
+	g.wakePrecompile()
 }
 
 // Options returns the current settings, which must not be modified.

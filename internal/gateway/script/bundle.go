@@ -35,7 +35,7 @@ func keyOf(modules []*resource.Module) bundleKey {
 	return bundleKey(h.Sum(nil))
 }
 
-// Bundle is a bundle of modules and its VMs. It is compiled when the first request needs it, and
+// Bundle is a bundle of modules and its VMs. It is compiled by [Bundle.Precompile] or for its first request, and
 // shared by all routes that list the same modules in the same order.
 type Bundle struct {
 	runtime *Runtime
@@ -44,6 +44,7 @@ type Bundle struct {
 	stats   *moduleStats
 
 	current atomic.Pointer[program]
+	failed  atomic.Pointer[loadFailure]
 	mu      sync.Mutex // held while current changes
 	closed  bool
 }
@@ -97,6 +98,7 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 	}
 	prog, err := c.runtime.Engine.Compile(context.WithoutCancel(ctx), Sources(c.Modules), limits)
 	if err != nil {
+		c.failed.Store(&loadFailure{opts, err})
 		return nil, err
 	}
 	u := &program{
@@ -104,6 +106,7 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 		pool: c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name())),
 	}
 	c.current.Store(u)
+	c.failed.Store(nil)
 	if before != nil {
 		before.pool.Close() // requests that have it already finish on it
 	}
@@ -111,6 +114,39 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 		u.pool.Close()
 	}
 	return u, nil
+}
+
+// loadFailure is why a bundle did not load under some settings.
+type loadFailure struct {
+	options *Options
+	err     error
+}
+
+// Loaded reports whether a bundle of the routing table was compiled with the current settings, and the error of that.
+// It does not wait.
+func (c *Bundle) Loaded() (tried bool, err error) {
+	opts := c.runtime.options.Load()
+	if c.current.Load().fits(opts.Limits, opts.Env) {
+		return true, nil
+	}
+	if f := c.failed.Load(); f != nil {
+		return f.options == opts, f.err
+	}
+	return false, nil
+}
+
+// Precompile compiles the bundle unless it is closed, and logs the first failure.
+func (c *Bundle) Precompile(ctx context.Context) {
+	c.mu.Lock()
+	closed := c.closed
+	c.mu.Unlock()
+	if closed {
+		return
+	}
+	tried, _ := c.Loaded()
+	if _, err := c.load(ctx); err != nil && !tried {
+		_ = c.runtime.unloaded(ctx, c.name(), err) // there is no request to fail
+	}
 }
 
 // close releases the idle VMs. Requests in flight finish on the bundle.

@@ -1,0 +1,117 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+)
+
+// moduleRetry is the pause before modules that failed to load are tried again. The cause may be temporary, such as a
+// timeout, and a node that reports the failure may get no request that would try again.
+const moduleRetry = time.Minute
+
+// bundlesOf returns the bundles that some namespaces run.
+func bundlesOf(namespaces iter.Seq[*Namespace]) map[*script.Bundle]bool {
+	used := map[*script.Bundle]bool{}
+	for n := range namespaces {
+		for _, s := range n.scheduled {
+			used[s.code] = true
+		}
+		for _, p := range n.Routes {
+			if p.Bundle != nil {
+				used[p.Bundle] = true
+			}
+			for _, s := range p.Chain.ScriptSteps() {
+				used[s.Bundle] = true
+			}
+		}
+	}
+	return used
+}
+
+// precompile compiles the modules of each table, until ctx is done. It takes one at a time, which leaves processors
+// and memory to requests. A request that needs a module earlier compiles it itself.
+func (g *Gateway) precompile(ctx context.Context) {
+	retry := time.NewTicker(moduleRetry)
+	defer retry.Stop()
+	for {
+		again := false
+		select {
+		case <-ctx.Done():
+			return
+		case <-g.swapped:
+		case <-retry.C:
+			again = true
+		}
+		if !g.Options().Precompile {
+			continue
+		}
+		for b := range bundlesOf(g.Table().served()) {
+			if tried, err := b.Loaded(); ctx.Err() == nil && (!tried || again && err != nil) {
+				b.Precompile(ctx)
+			}
+		}
+		g.precompiled.reach(0, nil)
+	}
+}
+
+// wakePrecompile reports a new table or new options to [Gateway.precompile].
+func (g *Gateway) wakePrecompile() {
+	select {
+	case g.swapped <- struct{}{}:
+	default:
+	}
+}
+
+// pending reports whether a module waits for [Gateway.precompile].
+func (g *Gateway) pending() bool {
+	for b := range bundlesOf(g.Table().served()) {
+		if tried, _ := b.Loaded(); !tried {
+			return g.Options().Precompile
+		}
+	}
+	return false
+}
+
+// Compiling reports whether a starting node still compiles its modules. Call it only when the table has the cluster's
+// resources: once false, it stays false, because a later change must not take all nodes out of service together.
+func (g *Gateway) Compiling() bool {
+	if !g.started.Load() && g.Table() != nil && !g.pending() {
+		g.started.Store(true)
+	}
+	return !g.started.Load()
+}
+
+// AwaitModules waits until each module of the table has loaded or failed to load.
+func (g *Gateway) AwaitModules(ctx context.Context) error {
+	for {
+		g.precompiled.mu.Lock()
+		changed := g.precompiled.changed
+		g.precompiled.mu.Unlock()
+		if !g.pending() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// ModuleErrors returns a sorted error for each module of the table that has failed to load.
+func (g *Gateway) ModuleErrors() (errs []error) {
+	for b := range bundlesOf(maps.Values(g.namespaces())) {
+		if _, err := b.Loaded(); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", b.Modules[0].Key(), err))
+		}
+	}
+	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return slices.CompactFunc(errs, func(a, b error) bool { return a.Error() == b.Error() })
+}
