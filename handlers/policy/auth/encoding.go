@@ -34,14 +34,17 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 	splitClaims(&j.Claims, j.ClaimValues)
 	j.level = featureLevel(data, j.ClaimValues)
 	var given struct {
-		Leeway   *caddy.Duration
-		Resource json.RawMessage
+		Leeway           *caddy.Duration
+		Resource, Scopes json.RawMessage
 	}
 	if json.Unmarshal(data, &given) == nil && given.Leeway != nil {
 		j.Leeway = cmp.Or(j.Leeway, noLeeway)
 	}
 	if given.Resource != nil {
 		j.level = state.LevelTokens
+	}
+	if given.Scopes != nil {
+		j.level = state.LevelDeny
 	}
 	return nil
 }

@@ -48,6 +48,10 @@ type JWT struct {
 	// `WWW-Authenticate`.
 	Resource string `json:"resource,omitempty"`
 
+	// Scopes that clients should request for resource, such as `api://shop/tools` with Microsoft Entra ID. They are only
+	// advertised; claims says what a token needs. Default: the required `scope` or `scp`.
+	Scopes policy.StringList `json:"scopes,omitempty"`
+
 	// URL of the JSON Web Key Set. It is cached for ten minutes. A token with an unknown key triggers a refresh, at most
 	// every ten seconds.
 	JWKS string `json:"jwks,omitempty"`
@@ -96,7 +100,7 @@ func JWTSpec() policy.Spec {
 		New: func(env *policy.Env) policy.Handler { return &JWT{env: env} },
 		Traits: policy.Traits{
 			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, Rehearsal: policy.Run, KeepsRequest: true,
-			Access: policy.Access{Allow: []string{"audience", "claims", "tenants"}, Neutral: []string{"headers", "cookie"}},
+			Access: policy.Access{Allow: []string{"audience", "claims", "tenants"}, Neutral: []string{"headers", "cookie", "scopes"}},
 		},
 	}
 }
@@ -259,6 +263,7 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 //	    ca            <pem>
 //	    audience      <names...>
 //	    resource      <url>
+//	    scopes        <names...>
 //	    jwks          <url>
 //	    key           <pem>
 //	    shared_secret <secret>
@@ -276,6 +281,7 @@ func (j *JWT) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"issuer":        options.String(d, &j.Issuer),
 		"audience":      options.Strings(d, &j.Audience),
 		"resource":      options.String(d, &j.Resource),
+		"scopes":        options.Strings(d, &j.Scopes),
 		"jwks":          options.String(d, &j.JWKS),
 		"key":           options.String(d, &j.Key),
 		"shared_secret": options.String(d, &j.SharedSecret),

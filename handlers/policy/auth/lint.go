@@ -44,6 +44,11 @@ func (j *JWT) Lint(c policy.LintContext) []string {
 	if p, _ := newProtectedResource(j); p != nil && c.Routed != nil { // Provision reports the error
 		f.addIf(!c.Routed(p.path), "cannot serve the metadata of resource, because no route has the path %s: add it to this route", p.path)
 	}
+	entra := slices.ContainsFunc([]string{".microsoftonline.", "//sts.windows.net/", ".ciamlogin.com/"}, func(host string) bool { return strings.Contains(j.Issuer, host) })
+	f.addIf(entra && j.Resource != "" && j.Scopes == nil && j.Claims["scp"] != "",
+		"tells clients to request the scope %q, which Entra ID knows only by its full name: set scopes to <application ID URI>/<scope>", j.Claims["scp"])
+	f.addIf(len(j.Scopes) > 0 && len(j.Claims)+len(j.ClaimValues) == 0, "advertises scopes, but accepts tokens without them: require scope or scp in claims")
+	f.literal("scopes", j.Scopes...)
 	f.literal("audience", j.Audience...)
 	f.literal("jwks", j.JWKS)
 	f.addIf(strings.HasSuffix(j.JWKS, discoveryPath), "finds no keys, because jwks is a discovery document: use its jwks_uri, or only issuer")

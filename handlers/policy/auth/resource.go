@@ -24,6 +24,9 @@ const metadataPrefix = "/.well-known/oauth-protected-resource"
 
 // newProtectedResource returns the metadata of j, or nil if it has no resource.
 func newProtectedResource(j *JWT) (*protectedResource, error) {
+	if j.Resource == "" && j.Scopes != nil {
+		return nil, policy.OptionError("scopes", "needs resource, and is only advertised: to require a scope, write claims: { scope: read }")
+	}
 	if j.Resource == "" {
 		return nil, nil
 	}
@@ -36,6 +39,9 @@ func newProtectedResource(j *JWT) (*protectedResource, error) {
 	}
 	p := &protectedResource{Resource: j.Resource, Issuers: []string{j.Issuer}, Methods: []string{"header"}}
 	p.Scopes = strings.Fields(j.Claims["scope"] + " " + j.Claims["scp"])
+	if j.Scopes != nil {
+		p.Scopes = strings.Fields(strings.Join(j.Scopes, " "))
+	}
 	p.path, p.url = metadataPrefix+u.Path, u.Scheme+"://"+u.Host+metadataPrefix+u.EscapedPath()
 	p.path, p.url = strings.TrimSuffix(p.path, "/"), strings.TrimSuffix(p.url, "/")
 	return p, nil

@@ -65,3 +65,20 @@ func TestProtectedResource(t *testing.T) {
 		}
 	}
 }
+
+func TestAdvertisedScopes(t *testing.T) {
+	const options = `{"issuer": "https://login.microsoftonline.com/1/v2.0", "secret": "k", "resource": "https://api.test", "claims": {"scp": "tools"}%s}`
+	if got := newJWT(t, new(policy.Env), options, "").Lint(policy.LintContext{}); len(got) != 1 || !strings.Contains(got[0], "set scopes") {
+		t.Errorf("without scopes, the warnings are %q", got)
+	}
+	j := newJWT(t, new(policy.Env), options, `, "scopes": "api://shop/tools"`)
+	if got := j.metadata.challenge("Bearer"); !strings.HasSuffix(got, `scope="api://shop/tools"`) || j.Lint(policy.LintContext{}) != nil {
+		t.Errorf("the challenge is %s, with the warnings %q", got, j.Lint(policy.LintContext{}))
+	}
+	if claim := j.required.missing(map[string]any{"scp": "tools"}); claim != "" {
+		t.Errorf("a token with the short name lacks %s", claim)
+	}
+	if _, err := provisionJWT(t, new(policy.Env), `{"secret": "k", "scopes": "a"}`); err == nil {
+		t.Error("scopes is accepted without resource")
+	}
+}
