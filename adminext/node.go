@@ -31,6 +31,7 @@ var nodePaths = []struct {
 	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: reads}}},
 	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes, dryRun: reads}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
+	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: reads}}},
 	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: reads}}},
 	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, need: writes}}},
 	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, alive: true, need: reads}}},

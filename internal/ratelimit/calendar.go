@@ -100,6 +100,14 @@ func (r *Rule) locate(key Key, now int64) (_ Key, left time.Duration, expires in
 	}
 	wall := clock.Now()
 	p := r.calendar.at(wall.Unix())
-	binary.LittleEndian.PutUint64(key[8:], binary.LittleEndian.Uint64(key[8:])^uint64(p.date)) //nolint:gosec // any bits
-	return key, time.Unix(p.end, 0).Sub(wall), now + int64(time.Unix(p.date, 0).Sub(wall)+13*time.Hour)
+	return key.dated(p.date), time.Unix(p.end, 0).Sub(wall), now + int64(time.Unix(p.date, 0).Sub(wall)+lastZone)
+}
+
+// lastZone is how long after midnight UTC a date has begun in every zone.
+const lastZone = 13 * time.Hour
+
+// dated returns the key of the counter for the period that ends at a date.
+func (k Key) dated(date int64) Key {
+	binary.LittleEndian.PutUint64(k[8:], binary.LittleEndian.Uint64(k[8:])^uint64(date)) //nolint:gosec // any bits
+	return k
 }

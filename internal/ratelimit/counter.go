@@ -110,7 +110,7 @@ func (c *counter) setPace(pace, now int64) {
 // idle reports whether nothing is lost with the counter.
 func (c *counter) idle(now int64) bool {
 	if c.expires != 0 {
-		return now >= c.expires
+		return now >= c.expires && now >= c.expires+int64(c.retention(now))
 	}
 	c.move(now)
 	return c.used() == 0 && c.full <= now && !c.queued && !c.remembersReset(now)

@@ -34,6 +34,8 @@ type Limiter struct {
 	upgrade upgrade
 	models  modelNames
 
+	reservations reservations
+
 	mu     sync.Mutex
 	others map[string]*other // by name
 }

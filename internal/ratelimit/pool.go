@@ -23,7 +23,7 @@ const shards = 256
 func (p Pool) String() string { return [pools]string{"key", "user", "address", "short"}[p] }
 
 // capacity is how many counters of the pool one shard holds.
-func (p Pool) capacity() int { return [pools]int{1 << 20, 1 << 22, 1 << 18, 1 << 18}[p] / shards }
+func (p Pool) capacity() int { return [pools]int{1 << 20, 1 << 23, 1 << 18, 1 << 18}[p] / shards }
 
 // PoolStats describes a pool.
 type PoolStats struct {

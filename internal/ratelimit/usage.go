@@ -5,12 +5,14 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/clock"
 )
 
 // The tokens of a consumer are counted by model, in counters for the calendar month. Keys are hashes, so the nodes also
 // share the names of each namespace's models.
 
-// ModelUsage is a consumer's tokens for one model, in this month in UTC.
+// ModelUsage is a consumer's tokens for one model, in a month in UTC.
 type ModelUsage struct {
 	Model string `json:"model"`
 	// Input includes Cached.
@@ -23,7 +25,8 @@ const (
 	// OtherModels stands for the models of a namespace beyond maxModels.
 	OtherModels = "(other)"
 	maxModels   = 200
-	// A name is kept for nameLife, and renewed when less than a month and a margin is left.
+	// A name expires after nameLife, and is renewed when less than a month and a margin is left. Like its counters, it is
+	// then kept for another month.
 	nameLife, nameRenewal = 40 * 24 * time.Hour, 33 * 24 * time.Hour
 )
 
@@ -33,45 +36,77 @@ type modelNames struct {
 	expires map[Key]map[string]int64
 }
 
-// counts returns the fields of u with the claims of their counters.
-func (u *ModelUsage) counts(namespace, consumer string) (fields [3]*int64, claims [3]Claim) {
-	month, _ := LoadCalendar("month", "") // UTC always loads
+// Months returns the calendar of the usage by model.
+func Months() *Calendar {
+	months, _ := LoadCalendar("month", "") // UTC always loads
+	return months
+}
+
+func usageKey(namespace, consumer, model, kind string) Key {
+	return NewKey("usage", namespace, consumer, model, kind)
+}
+
+// claims returns the charges for the counts of u that are not zero.
+func (u ModelUsage) claims(namespace, consumer string) (all []Claim) {
+	counts := [...]int64{u.Input, u.Cached, u.Output}
 	for i, kind := range [...]string{"input", "cached", "output"} {
-		claims[i] = Claim{Key: NewKey("usage", namespace, consumer, u.Model, kind), Rule: month.Rule(MaxLimit), Pool: Users}
+		if counts[i] > 0 {
+			all = append(all, Claim{Key: usageKey(namespace, consumer, u.Model, kind), Rule: Months().Rule(MaxLimit), Pool: Users, Mode: Charge, Cost: int(counts[i])})
+		}
 	}
-	return [...]*int64{&u.Input, &u.Cached, &u.Output}, claims
+	return all
 }
 
 // AddUsage adds to a consumer's tokens. Each count is at most [MaxLimit].
 func (l *Limiter) AddUsage(namespace, consumer string, u ModelUsage) {
 	u.Model = l.useModel(NewKey("models", namespace), u.Model)
-	fields, claims := u.counts(namespace, consumer)
-	for i, claim := range claims {
-		if claim.Mode, claim.Cost = Charge, int(*fields[i]); claim.Cost > 0 {
-			l.Decide(&claim)
-		}
+	for _, claim := range u.claims(namespace, consumer) {
+		l.Decide(&claim)
 	}
 }
 
-// Usage lists a consumer's tokens by model. With reset, it clears them first.
-func (l *Limiter) Usage(namespace, consumer string, reset bool) (all []ModelUsage) {
+// Models returns the sorted names of the models that a namespace may have used in this month or the last.
+func (l *Limiter) Models(namespace string) []string {
 	l.models.mu.Lock()
-	names := slices.Sorted(maps.Keys(l.models.expires[NewKey("models", namespace)]))
-	l.models.mu.Unlock()
-	for _, name := range names {
-		u := ModelUsage{Model: name}
-		fields, claims := u.counts(namespace, consumer)
-		for i, claim := range claims {
-			claim.Mode = Below
-			if *fields[i] = l.Decide(&claim).Used; reset && *fields[i] > 0 {
-				l.Reset(&claim)
-			}
-		}
-		if u.Input+u.Output > 0 && !reset {
-			all = append(all, u)
+	defer l.models.mu.Unlock()
+	return slices.Sorted(maps.Keys(l.models.expires[NewKey("models", namespace)]))
+}
+
+// UsageIn lists a consumer's tokens in a month, for those of some models that it has used.
+func (l *Limiter) UsageIn(month Period, namespace, consumer string, models []string) (all []ModelUsage) {
+	for _, model := range models {
+		used := func(kind string) int64 { return l.Used(usageKey(namespace, consumer, model, kind), month) }
+		if input, output := used("input"), used("output"); input+output > 0 {
+			all = append(all, ModelUsage{model, input, used("cached"), output})
 		}
 	}
 	return all
+}
+
+// Usage lists a consumer's tokens by model in this month. With reset, it clears them first.
+func (l *Limiter) Usage(namespace, consumer string, reset bool) []ModelUsage {
+	all := l.UsageIn(Months().Period(clock.Now(), false), namespace, consumer, l.Models(namespace))
+	if !reset {
+		return all
+	}
+	for _, u := range all {
+		for _, claim := range u.claims(namespace, consumer) {
+			l.Reset(&claim)
+		}
+	}
+	return nil
+}
+
+// prune drops the names that no counter needs, and returns how many have not expired.
+func prune(names map[string]int64, now int64) (live int) {
+	for name, expires := range names {
+		if expires > now {
+			live++
+		} else if expires+int64(MaxWindow) <= now {
+			delete(names, name)
+		}
+	}
+	return live
 }
 
 // useModel records that a model is in use, and returns the name under which it is counted.
@@ -79,10 +114,8 @@ func (l *Limiter) useModel(namespace Key, name string) string {
 	now := l.now()
 	l.models.mu.Lock()
 	known := l.models.expires[namespace]
-	if known[name] == 0 {
-		if maps.DeleteFunc(known, func(_ string, expires int64) bool { return expires <= now }); len(known) >= maxModels {
-			name = OtherModels
-		}
+	if known[name] <= now && prune(known, now) >= maxModels {
+		name = OtherModels
 	}
 	fresh := known[name] > now+int64(nameRenewal)
 	l.models.mu.Unlock()
@@ -108,13 +141,13 @@ func (l *Limiter) addModel(namespace Key, p position) {
 	m.expires[namespace][p.step] = max(m.expires[namespace][p.step], p.expires)
 }
 
-// modelMessages encodes the names that have not expired, in one message for each namespace.
+// modelMessages encodes the names, in one message for each namespace.
 func (l *Limiter) modelMessages() (messages [][]byte) {
 	now := l.now()
 	l.models.mu.Lock()
 	defer l.models.mu.Unlock()
 	for namespace, names := range l.models.expires {
-		if maps.DeleteFunc(names, func(_ string, expires int64) bool { return expires <= now }); len(names) == 0 {
+		if prune(names, now); len(names) == 0 {
 			delete(l.models.expires, namespace)
 			continue
 		}

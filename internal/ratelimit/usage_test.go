@@ -2,10 +2,15 @@ package ratelimit
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // TestCharge: a charge counts beyond the limit, and claims pass again when it has left the window.
@@ -65,4 +70,39 @@ func TestUsageByModel(t *testing.T) {
 			t.Errorf("in the next month, bob has used %v", got)
 		}
 	})
+}
+
+// TestPreviousPeriod: a period can be read until the next has ended, across restarts, and is dropped some time later.
+func TestPreviousPeriod(t *testing.T) {
+	random := seedtest.Rand(4, 8)
+	for i := range 36 {
+		synctest.Test(t, func(t *testing.T) {
+			calendar, _ := LoadCalendar([]string{"day", "week", "month"}[i%3], []string{"", "Pacific/Kiritimati", "Etc/GMT+12", "Europe/Berlin"}[i%4])
+			time.Sleep(time.Duration(random.Int64N(int64(12 * MaxWindow))))
+			l, key, path := New(), NewKey("a"), filepath.Join(t.TempDir(), "counts")
+			restartAt := func(at time.Time) {
+				time.Sleep(time.Until(at))
+				if err := l.save(path); err != nil {
+					t.Fatal(err)
+				}
+				l = New()
+				l.Keep(path, zap.NewNop)
+			}
+			l.Decide(&Claim{Key: key, Rule: calendar.Rule(9), Cost: 7, Pool: Users})
+			l.AddUsage("a", "ada", ModelUsage{"m", 3, 2, 1})
+			next := calendar.Period(calendar.Period(time.Now(), false).End, false)
+			for _, at := range []time.Time{next.Start, next.End.Add(-time.Second)} {
+				restartAt(at)
+				if last, now := l.Used(key, calendar.Period(at, true)), l.Used(key, calendar.Period(at, false)); last != 7 || now != 0 {
+					t.Errorf("%s at %s: the counts are %d and %d", calendar.unit, at, last, now)
+				}
+				if got := l.UsageIn(Months().Period(at, true), "a", "ada", l.Models("a")); calendar == Months() && !slices.Equal(got, []ModelUsage{{"m", 3, 2, 1}}) {
+					t.Errorf("at %s, last month's usage is %v", at, got)
+				}
+			}
+			if restartAt(next.End.Add(3 * MaxWindow)); l.Stats()[Users].Counters+len(l.Models("a")) != 0 {
+				t.Errorf("months later, there are %v and %v", l.Stats(), l.Models("a"))
+			}
+		})
+	}
 }

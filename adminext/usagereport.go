@@ -1,0 +1,140 @@
+package adminext
+
+import (
+	"bufio"
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// usageReporter is an [App] that keeps usage by period.
+type usageReporter interface {
+	UsageReport(namespace string, previous bool) func(*resource.Consumer) []ratelimit.PeriodUsage
+}
+
+// usageParams has the parameters of a usage report, with their values unless any is allowed.
+var usageParams = map[string][]string{
+	"period": {"current", "previous"}, "format": {"json", "csv"}, "namespace": nil, "consistency": nil, "index": nil,
+}
+
+func checkUsageParams(query url.Values) error {
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		switch choices, known := usageParams[name]; {
+		case !known:
+			return badParam("unknown parameter %q: use namespace, period or format", name)
+		case len(query[name]) > 1:
+			return badParam("%s must be given only once", name)
+		case choices != nil && !slices.Contains(choices, query.Get(name)):
+			return badParam("%s must be %s", name, strings.Join(choices, " or "))
+		}
+	}
+	if query.Get("namespace") == everywhere {
+		return badParam("namespace must name one namespace")
+	}
+	return nil
+}
+
+// usageReport streams the usage of all consumers of a namespace.
+func usageReport(c *call) (*reply, error) {
+	query := c.r.URL.Query()
+	if err := checkUsageParams(query); err != nil {
+		return nil, err
+	}
+	namespace, err := c.namespace(query.Get("namespace"))
+	if err != nil {
+		return nil, err
+	}
+	if err := c.rights.in(namespace); err != nil {
+		return nil, err
+	}
+	page, err := c.consumersAfter(namespace, "")
+	if err != nil {
+		return nil, err
+	}
+	app, ok := c.app.(usageReporter)
+	if !ok {
+		return nil, refuse(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
+	}
+	usageOf := app.UsageReport(namespace, query.Get("period") == "previous")
+
+	encoder, media := usageJSON, "application/json"
+	if query.Get("format") == "csv" {
+		encoder, media = usageCSV, "text/csv; charset=utf-8"
+	}
+	header := c.w.Header()
+	header.Set("Content-Type", media)
+	header.Set("Cache-Control", "no-store")
+	header.Set("X-Content-Type-Options", "nosniff")
+	header.Set("X-DGate-Index", strconv.FormatUint(c.shownIndex(), 10))
+	out := bufio.NewWriterSize(c.w, 64<<10) // Flush returns the first error
+	write, end := encoder(out)
+	for len(page) > 0 {
+		for i := range page {
+			for _, row := range usageOf(&page[i]) {
+				write(&row)
+			}
+		}
+		if page, err = c.consumersAfter(namespace, page[len(page)-1].Name); err != nil || out.Flush() != nil || c.r.Context().Err() != nil {
+			panic(http.ErrAbortHandler) // a partial report must not look complete
+		}
+	}
+	end()
+	_ = out.Flush() // the client has left
+	return &reply{sent: true}, nil
+}
+
+// consumersAfter reads the names and plans of the next consumers. No transaction stays open for a slow client.
+func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer, err error) {
+	const size = 1000
+	err = c.db.View(func(r *state.Reader) error {
+		for record, err := range r.After(c.r.Context(), "consumer", namespace, "", name) {
+			if err != nil || len(page) == size {
+				return err
+			}
+			var stored struct{ Plan string }
+			if err := json.Unmarshal(record.Data, &stored); err != nil {
+				return err
+			}
+			page = append(page, resource.Consumer{Name: record.Key.Name, Plan: stored.Plan})
+		}
+		return checkNamespace(r, namespace)
+	})
+	return page, err
+}
+
+// usageJSON writes the usual envelope. Like usageCSV, it leaves write errors to w.
+func usageJSON(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
+	fmt.Fprint(w, `{"data":[`)
+	rows, separator := json.NewEncoder(w), ""
+	rows.SetEscapeHTML(false)
+	return func(row *ratelimit.PeriodUsage) {
+		fmt.Fprint(w, separator)
+		_, separator = rows.Encode(row), ","
+	}, func() { fmt.Fprint(w, `],"status_code":200}`) }
+}
+
+func usageCSV(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
+	rows := csv.NewWriter(w)
+	_ = rows.Write(adminapi.UsageColumns)
+	return func(row *ratelimit.PeriodUsage) {
+		cells := adminapi.UsageCells(row)
+		for i, text := range cells {
+			if strings.IndexAny(strings.TrimSpace(text), "=+-@") == 0 { // a formula to a spreadsheet; clients choose model names
+				cells[i] = "'" + text
+			}
+		}
+		_ = rows.Write(cells)
+	}, rows.Flush
+}

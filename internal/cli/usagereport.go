@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+)
+
+func (s *session) usageReportCommand() *cobra.Command {
+	var period string
+	cmd := &cobra.Command{
+		Use: "usage", Short: "List the quotas and LLM tokens of all consumers, for billing", GroupID: groupNode,
+		Long: `List what each consumer of a namespace has used of each calendar quota and of
+each model, in the current or the previous day, week or month.
+
+The output formats are table, json and csv.`,
+		Example: "  " + s.program.Name + " usage\n  " + s.program.Name + " usage -n shop --period previous -o csv",
+		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			query, show := url.Values{"namespace": {s.flags.namespace}, "period": {period}}, printUsageJSON
+			switch s.flags.output {
+			case formatJSON:
+			case formatTable:
+				show = printUsageTable
+			case "csv":
+				query.Set("format", "csv")
+				s.flags.output, show = formatJSON, nil // connected accepts only the common formats
+			default:
+				return errors.New("output must be one of table, json, csv")
+			}
+			return s.connected(cmd, func(client *adminclient.Client) error {
+				download := func(w io.Writer) error {
+					_, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
+					return err
+				}
+				if show == nil {
+					return download(s.stdout)
+				}
+				body, w := io.Pipe()
+				defer body.Close()
+				go func() { w.CloseWithError(download(w)) }()
+				out := bufio.NewWriter(s.stdout)
+				if err := show(out, body); err != nil {
+					return err
+				}
+				return out.Flush()
+			})
+		},
+	}
+	cmd.Flags().StringVar(&period, "period", "current", "the `period`: current or previous")
+	return cmd
+}
+
+// eachRow decodes the elements of the list that begins an envelope, one at a time.
+func eachRow[T any](body io.Reader, use func(i int, row T) error) error {
+	in := json.NewDecoder(body)
+	for _, want := range []json.Token{json.Delim('{'), "data", json.Delim('[')} {
+		if got, err := in.Token(); got != want {
+			return cmp.Or(err, errors.New("the response is not a list"))
+		}
+	}
+	for i := 0; in.More(); i++ {
+		var row T
+		if err := in.Decode(&row); err != nil {
+			return err
+		}
+		if err := use(i, row); err != nil {
+			return err
+		}
+	}
+	_, err := in.Token() // fails if the list has no end
+	return err
+}
+
+func printUsageJSON(w io.Writer, body io.Reader) error {
+	fmt.Fprint(w, "[")
+	separator := ""
+	err := eachRow(body, func(_ int, row json.RawMessage) error {
+		_, err := fmt.Fprintf(w, "%s\n  %s", separator, row)
+		separator = ","
+		return err
+	})
+	if err == nil {
+		fmt.Fprintln(w, "\n]")
+	}
+	return err
+}
+
+// printUsageTable aligns a thousand rows at a time.
+func printUsageTable(w io.Writer, body io.Reader) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, strings.ToUpper(strings.Join(adminapi.UsageColumns, "\t")))
+	err := eachRow(body, func(i int, row ratelimit.PeriodUsage) error {
+		cells := adminapi.UsageCells(&row)
+		for n, text := range cells {
+			cells[n] = cmp.Or(oneLine(strings.TrimSuffix(text, "T00:00:00Z")), "-")
+		}
+		if fmt.Fprintln(table, strings.Join(cells, "\t")); (i+1)%1000 == 0 {
+			return table.Flush()
+		}
+		return nil
+	})
+	return cmp.Or(err, table.Flush())
+}

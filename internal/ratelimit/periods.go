@@ -1,0 +1,69 @@
+package ratelimit
+
+import (
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/clock"
+)
+
+// Period is a day, week or month of a [Calendar].
+type Period struct {
+	// Start and End are in the calendar's zone. End belongs to the next period.
+	Start time.Time `json:"start"`
+	End   time.Time `json:"end"`
+
+	date int64
+}
+
+// Period returns the period of a time, or the one before it.
+func (c *Calendar) Period(at time.Time, previous bool) Period {
+	p := c.at(at.Unix())
+	if previous {
+		p = c.at(p.start - 1)
+	}
+	return Period{time.Unix(p.start, 0).In(c.zone), time.Unix(p.end, 0).In(c.zone), p.date}
+}
+
+// Used returns the count of all nodes for a key in the current or the previous period.
+func (l *Limiter) Used(key Key, p Period) int64 {
+	key = key.dated(p.date)
+	s := l.shard(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.counters[key]; c != nil {
+		return int64(c.used())
+	}
+	return 0
+}
+
+// retention is how long the counter of a calendar period is kept after it has expired: for users, until the next period
+// has ended. Files and messages do not have the unit, so it assumes the longest one that can begin on that date.
+func (c *counter) retention(now int64) time.Duration {
+	const day = 24 * time.Hour
+	switch date := clock.Now().Add(time.Duration(c.expires-now) - lastZone).Round(day).UTC(); {
+	case c.pool != Users:
+		return 0
+	case date.Day() == 1:
+		return MaxWindow
+	case date.Weekday() == time.Monday:
+		return 7 * day
+	}
+	return day
+}
+
+// PeriodUsage is what a consumer has used in a period: of a quota, or of a model.
+type PeriodUsage struct {
+	Consumer string `json:"consumer"`
+	Plan     string `json:"plan,omitempty"`
+	// Quota is the name of the limit, or else its resource and condition.
+	Quota  string `json:"quota,omitempty"`
+	Window string `json:"window"`
+	Period
+	// Count is "requests" or "tokens".
+	Count string `json:"count"`
+	// Limit is that of the consumer's current plan.
+	Limit int   `json:"limit,omitempty"`
+	Used  int64 `json:"used"`
+	// ModelUsage is nil for a quota.
+	*ModelUsage
+}

@@ -1,0 +1,80 @@
+package ratelimit
+
+import (
+	"slices"
+	"sync"
+)
+
+// reservations has the estimated cost of the requests in flight on this node. It is neither saved nor shared, so a node
+// that stops leaves nothing reserved. Its keys have no period: a request is charged to the one in which it ends.
+type reservations struct {
+	mu   sync.Mutex
+	keys map[Key]*reserved
+}
+
+type reserved struct {
+	amount   int64
+	released chan struct{} // nil unless a request is waiting
+}
+
+// Refusal is why [Limiter.Reserve] has reserved nothing.
+type Refusal struct {
+	// Claim is the index of the claim.
+	Claim int
+	// Decision passes if only reservations are in the way.
+	Decision
+	// Released is closed when one of those ends.
+	Released <-chan struct{}
+}
+
+// Reserve sets an amount aside in the counters of all claims, if the count and the reservations of each are below its
+// limit. The claims have the mode [Below]. The caller charges the actual cost, and then calls release once.
+func (l *Limiter) Reserve(claims []Claim, amount int64) (release func(), refusal *Refusal) {
+	all := &l.reservations
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	var keys []Key
+	for i := range claims {
+		d, key := l.Decide(&claims[i]), claims[i].Key
+		switch r := all.keys[key]; {
+		case !d.Pass:
+			return nil, &Refusal{Claim: i, Decision: d}
+		case amount == 0:
+		case r != nil && r.amount >= int64(d.Left):
+			if r.released == nil {
+				r.released = make(chan struct{})
+			}
+			refusal = &Refusal{i, d, r.released}
+		case !slices.Contains(keys, key):
+			keys = append(keys, key)
+		}
+	}
+	if refusal != nil {
+		return nil, refusal
+	}
+	if all.keys == nil {
+		all.keys = map[Key]*reserved{}
+	}
+	for _, key := range keys {
+		if all.keys[key] == nil {
+			all.keys[key] = new(reserved)
+		}
+		all.keys[key].amount += amount
+	}
+	return func() { all.release(keys, amount) }, nil
+}
+
+func (all *reservations) release(keys []Key, amount int64) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, key := range keys {
+		r := all.keys[key]
+		if r.released != nil {
+			close(r.released)
+			r.released = nil
+		}
+		if r.amount -= amount; r.amount == 0 {
+			delete(all.keys, key)
+		}
+	}
+}
