@@ -14,10 +14,14 @@ import (
 type modelLimit struct {
 	name, window, by string
 	writes           bool // whether it has a condition that selects POST
+	tokens           bool // whether it counts the cost of requests
 	limit, burst     int  // the plan gold has goldFactor times the limit
 }
 
-const goldFactor = 6
+const (
+	goldFactor = 6
+	maxCost    = 100 // in tokens
+)
 
 var modelWindows = map[string]time.Duration{"20s": 20 * time.Second, "1h": time.Hour, "30d": 30 * 24 * time.Hour}
 
@@ -38,6 +42,9 @@ func randomConfig(random *rand.Rand) modelConfig {
 		{window: "day"},
 		{window: "month", name: "api"},
 		{window: "1h", name: "api"},
+		{window: "1h", tokens: true},
+		{window: "day", tokens: true},
+		{window: "month", name: "api", tokens: true},
 	}
 	config := modelConfig{}
 	for owner, most := range map[string]int{"": 2, "a": 4, "b": 3} {
@@ -47,7 +54,9 @@ func randomConfig(random *rand.Rand) modelConfig {
 		config[owner] = config[owner][:random.IntN(len(config[owner]))]
 		for i := range config[owner] {
 			l := kinds[random.IntN(len(kinds))]
-			if l.limit = 1 + random.IntN(6); modelWindows[l.window] != 0 && random.IntN(6) == 0 {
+			if l.limit = 1 + random.IntN(6); l.tokens {
+				l.limit *= maxCost
+			} else if modelWindows[l.window] != 0 && random.IntN(6) == 0 {
 				l.burst = 1 + random.IntN(l.limit)
 			}
 			config[owner][i] = l
@@ -62,6 +71,9 @@ func (c modelConfig) use(owner string) []byte {
 	for _, l := range c[owner] {
 		step := fmt.Sprintf(`{"rate-limit": {"limit": %d, "burst": %d, "window": %q, "by": %q, "name": %q, "plans": {"gold": %d}`,
 			l.limit, l.burst, l.window, l.by, l.name, goldFactor*l.limit)
+		if l.tokens {
+			step += `, "count": "tokens"`
+		}
 		if modelWindows[l.window] == 0 {
 			step += `, "timezone": "` + modelZone + `"`
 		}
@@ -70,12 +82,15 @@ func (c modelConfig) use(owner string) []byte {
 		}
 		steps = append(steps, step+"}")
 	}
+	if slices.ContainsFunc(c[owner], func(l modelLimit) bool { return l.tokens }) {
+		steps = slices.Insert(steps, c[owner][0].limit/maxCost%2, `{"llm": {}}`)
+	}
 	return []byte("[" + strings.Join(steps, ",") + "]")
 }
 
 // modelRequest is a request of ada, or of one address in either spelling.
 type modelRequest struct {
-	node                      int
+	node, cost                int
 	route, id                 string
 	post, gold, guest, mapped bool
 }
@@ -84,6 +99,7 @@ type modelRequest struct {
 type modelCheck struct {
 	modelLimit
 	counter string
+	cost    int
 }
 
 func (c modelConfig) checks(r modelRequest) (all []modelCheck) {
@@ -104,7 +120,11 @@ func (c modelConfig) checks(r modelRequest) (all []modelCheck) {
 			} else {
 				counter += fmt.Sprint(r.guest)
 			}
-			all = append(all, modelCheck{l, counter})
+			cost := 1
+			if l.tokens {
+				counter, cost = counter+" tokens", r.cost
+			}
+			all = append(all, modelCheck{l, counter, cost})
 		}
 	}
 	return all
@@ -113,6 +133,7 @@ func (c modelConfig) checks(r modelRequest) (all []modelCheck) {
 // admission is one count.
 type admission struct {
 	at      time.Time
+	cost    int
 	durable bool
 	origin  int     // the node that admitted it, or -1 after that has restarted
 	known   [3]bool // the nodes that must know of it
@@ -147,10 +168,10 @@ func (m *limitModel) count(c modelCheck, node int, now time.Time) (must, may int
 			near = inside
 		}
 		if inside && a.known[node] {
-			must++
+			must += a.cost
 		}
 		if near {
-			may, lacks = may+1, lacks || !a.known[node]
+			may, lacks = may+a.cost, lacks || !a.known[node]
 		}
 	}
 	return must, may, lacks
@@ -166,15 +187,15 @@ func (m *limitModel) admitted(checks []modelCheck, node int, now time.Time) erro
 	for _, c := range checks {
 		must, may, lacks := m.count(c, node, now)
 		if must >= c.limit {
-			return fmt.Errorf("admitted after %d requests: %+v", must, c)
+			return fmt.Errorf("admitted at a count of %d: %+v", must, c)
 		}
-		if may >= c.limit && lacks {
+		if may >= c.limit && lacks && !c.tokens {
 			m.excess[c.counter] = now
 		}
 	}
 	for i, c := range checks {
 		if slices.IndexFunc(checks, func(other modelCheck) bool { return other.counter == c.counter }) == i {
-			a := &admission{at: now, origin: node, durable: c.window != "20s"}
+			a := &admission{at: now, cost: c.cost, origin: node, durable: c.window != "20s"}
 			a.known[node] = true
 			m.log[c.counter] = append(m.log[c.counter], a)
 		}

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -37,7 +38,8 @@ var limitRuns = flag.Int("limit-runs", 40, "how many histories TestLimitsAgainst
 
 // TestLimitsAgainstModel runs random requests, edits, plan changes, restarts and partitions on one or three nodes, in
 // virtual time. No node admits more than the limit of the requests that it must know of, every rejection and its wait
-// are justified by admitted requests, and a request at Retry-After passes.
+// are justified by admitted requests, and a request at Retry-After passes. The tokens of a request count from its
+// admission, also while it is in flight.
 func TestLimitsAgainstModel(t *testing.T) {
 	zone, err := time.LoadLocation(modelZone)
 	if err != nil {
@@ -94,11 +96,12 @@ func compileLimits(t *testing.T, store *changetest.Store, namespace, a, b []byte
 	return g
 }
 
-// sendLimited returns the Retry-After of a request, or 0 if it passes.
-func sendLimited(t *testing.T, p *Policies, g *gateway.Gateway, in modelRequest) time.Duration {
+// sendLimited returns the Retry-After of a request, or 0 if it passes. admitted runs before the response.
+func sendLimited(t *testing.T, p *Policies, g *gateway.Gateway, in modelRequest, admitted ...func()) time.Duration {
 	t.Helper()
 	w, repl := httptest.NewRecorder(), caddy.NewReplacer()
-	r := httptest.NewRequest(map[bool]string{false: "GET", true: "POST"}[in.post], "/"+in.route+"/"+in.id, nil)
+	r := httptest.NewRequest(map[bool]string{false: "GET", true: "POST"}[in.post], "/"+in.route+"/"+in.id,
+		strings.NewReader(fmt.Sprintf(`{"model":"m","max_tokens":%d}`, maxCost)))
 	r = caddyhttp.PrepareRequest(r, repl, w, nil)
 	caddyhttp.SetVar(r.Context(), caddyhttp.ClientIPVarKey, map[bool]string{true: "::ffff:"}[in.mapped]+"192.0.2.1")
 	if !in.guest {
@@ -107,7 +110,13 @@ func sendLimited(t *testing.T, p *Policies, g *gateway.Gateway, in modelRequest)
 	}
 	m, err := g.MatchIn(g.Table(), "default", r)
 	if err == nil && m.Chain() != nil {
-		err = errors.Join(p.chains.Add(m.Chain()), p.Serve(m, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil })))
+		err = errors.Join(p.chains.Add(m.Chain()), p.Serve(m, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
+			for _, f := range admitted {
+				f()
+			}
+			_, err := fmt.Fprintf(w, `{"usage":{"prompt_tokens":%d}}`, in.cost)
+			return err
+		})))
 	}
 	if err == nil {
 		return 0
@@ -207,6 +216,8 @@ func (c *limitCluster) run(crowded bool) {
 		switch choice := c.random.IntN(100); {
 		case crowded && step == 60:
 			c.crowd()
+		case choice < 5:
+			c.parallel(c.request(node))
 		case choice < 50:
 			r := c.request(node)
 			for range 1 + c.random.IntN(3)*c.random.IntN(10) {
@@ -248,7 +259,7 @@ func (c *limitCluster) request(node int) modelRequest {
 	oneIn := func(n int) bool { return c.random.IntN(n) == 0 }
 	return modelRequest{
 		node: node, route: map[bool]string{false: "a", true: "b"}[oneIn(3)], id: strconv.Itoa(c.random.IntN(2)),
-		post: oneIn(2), gold: c.gold, guest: oneIn(4), mapped: oneIn(2),
+		post: oneIn(2), gold: c.gold, guest: oneIn(4), mapped: oneIn(2), cost: 1 + c.random.IntN(maxCost),
 	}
 }
 
@@ -261,6 +272,37 @@ func (c *limitCluster) send(r modelRequest) time.Duration {
 		c.check(c.model.rejected(c.table.checks(r), r.node, clock.Now(), wait))
 	}
 	return wait
+}
+
+// parallel sends copies of a request that are in flight together. Reservations alone must reject none.
+func (c *limitCluster) parallel(r modelRequest) {
+	checks := c.table.checks(r)
+	if slices.ContainsFunc(checks, func(check modelCheck) bool { return !check.tokens }) {
+		return // a limit of requests also counts those that wait, until they are rejected
+	}
+	c.note("%+v in parallel", r)
+	var (
+		clients sync.WaitGroup
+		mu      sync.Mutex
+		errs    []error
+	)
+	record := func(judge func() error) {
+		mu.Lock()
+		defer mu.Unlock()
+		errs = append(errs, judge())
+	}
+	for range 12 {
+		clients.Go(func() {
+			if wait := sendLimited(c.t, c.nodes[r.node].policies, c.table.Gateway, r, func() {
+				record(func() error { return c.model.admitted(checks, r.node, clock.Now()) })
+				time.Sleep(time.Microsecond)
+			}); wait > 0 {
+				record(func() error { return c.model.rejected(checks, r.node, clock.Now(), wait) })
+			}
+		})
+	}
+	clients.Wait()
+	c.check(errors.Join(errs...))
 }
 
 // retry sends requests until one is rejected, and repeats that one at its Retry-After.
@@ -337,4 +379,19 @@ func (c *limitCluster) crowd() {
 	for a := range c.model.all {
 		a.known[0] = a.known[0] && a.durable
 	}
+}
+
+// A request that reservations keep waiting is rejected after ten seconds, and costs nothing.
+func TestReservedBudget(t *testing.T) {
+	g := compileLimits(t, changetest.New(t), nil, []byte(`[{"rate-limit": {"limit": 2, "window": "1h"}},
+		{"rate-limit": {"limit": 50, "window": "day", "count": "tokens"}}, {"llm": {}}]`), nil)
+	synctest.Test(t, func(t *testing.T) {
+		p, r, began := testPolicies(t), modelRequest{route: "a", id: "1", cost: 1}, time.Now()
+		p.Limiter = ratelimit.New()
+		var during time.Duration
+		sendLimited(t, p, g, r, func() { during = sendLimited(t, p, g, r) })
+		if after := sendLimited(t, p, g, r); during != time.Second || after != 0 || time.Since(began) != 10*time.Second {
+			t.Errorf("Retry-After is %s after %s, and then %s", during, time.Since(began), after)
+		}
+	})
 }

@@ -58,7 +58,7 @@ func TestLLMFailover(t *testing.T) {
 	g.service("paid", fields{"use": []fields{with("key-auth", fields{}), budget(9), with("llm", fields{})}}, g.main.URL)
 	g.put("route", "paid", fields{"paths": []string{"/paid"}, "service": "paid"})
 	g.wantText("a public route", g.cli("route", "create", "open", "paths=/open", "service=dead", `use:=[{"llm": {"models": {"a": [{"service": "paid"}]}}}]`),
-		"reach service paid without its step key-auth", "without its step rate-limit")
+		"reach service paid without its step key-auth")
 	g.wantText("the audit", g.cli("audit", "-o", "json"), `"sharesServiceWith": "paid"`)
 	g.wantText("a missing service", fmt.Sprint(g.tryPut("route", "llm", llmRoute(models(fields{"service": "spar"})))), "use[1].llm.models.fast[0].service")
 }

@@ -28,7 +28,8 @@ type Policies interface {
 	Keep([]*Chain)
 }
 
-// Chain lists the steps of a route: those of its namespace, its own, and those of its service.
+// Chain lists the steps of a route: those of its namespace, its own, those of its service, and the token limits of
+// the other services in the models of llm.
 type Chain struct {
 	// Key is that of all chains that are the same.
 	Key [sha256.Size]byte
@@ -47,7 +48,8 @@ type Chain struct {
 	// Scripts are the modules of steps that have one, at the same index; nil for the others.
 	Scripts []*script.Step
 
-	scripted bool // whether any step is a module
+	entries  []*resource.Service // those other services
+	scripted bool                // whether any step is a module
 }
 
 // newChain is the chain of a route, or nil if nothing uses policies. The service may be nil.
@@ -70,6 +72,18 @@ func newChain(objs *objects, route *resource.Route, when *Chain, s *upstream.Ser
 	if len(steps) == 0 {
 		return nil, nil
 	}
+	var entries []*resource.Service
+	if slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Policy == "llm" }) {
+		entries = objs.entryServices(route, users)
+	}
+	for _, entry := range entries {
+		own := entry.Steps()
+		for i, id := range stepIDs(entry.Key(), own) {
+			if policyinfo.TraitsOf(own[i].Policy, own[i].Options).NeedsUsage {
+				steps, ids, of = append(steps, own[i]), append(ids, id), append(of, entry.Key())
+			}
+		}
+	}
 	data, err := json.Marshal(steps)
 	if err != nil {
 		return nil, fmt.Errorf("route %s: use: %w", route.Name, err)
@@ -78,7 +92,7 @@ func newChain(objs *objects, route *resource.Route, when *Chain, s *upstream.Ser
 	if strings.Contains(route.When, "_regexp") {
 		captures, data = when, append(data, route.When...)
 	}
-	chain := &Chain{Key: sha256.Sum256(append(data, byte(inherited))), Captures: captures, Steps: steps, Inherited: inherited, IDs: ids, Users: of, Scripts: make([]*script.Step, len(steps))}
+	chain := &Chain{Key: sha256.Sum256(append(data, byte(inherited))), Captures: captures, Steps: steps, Inherited: inherited, IDs: ids, Users: of, entries: entries, Scripts: make([]*script.Step, len(steps))}
 	for i, step := range steps {
 		if step.Module != "" {
 			chain.scripted = true

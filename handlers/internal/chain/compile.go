@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
@@ -27,6 +28,8 @@ type compiled struct {
 	// identity lists the headers that steps set from verified credentials. Those in ambiguous also carry the
 	// credentials, so they can be removed only after the last step.
 	identity, ambiguous []string
+	credentials         request.Credentials
+	reportsUsage        bool
 
 	params        router.ParamReader
 	readsCaptures bool // whether a step has a placeholder such as {re.1}
@@ -86,8 +89,8 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 			c.errorWriters = append(c.errorWriters, st)
 		}
 	}
-	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 &&
-		!slices.ContainsFunc(steps, func(st step) bool { return st.traits.ReportsUsage }) { // only after concurrent changes
+	c.reportsUsage = slices.ContainsFunc(steps, func(st step) bool { return st.traits.ReportsUsage })
+	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 && !c.reportsUsage { // only after concurrent changes
 		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
 	return c
@@ -121,15 +124,15 @@ func arrange(chain *gateway.Chain, steps []step) []step {
 }
 
 func (c *compiled) collectHeaders() {
-	var credentials []string
 	for _, st := range c.steps {
 		redact.Add(st.traits.CredentialHeaders, st.traits.CredentialParams)
-		credentials = append(credentials, st.traits.CredentialHeaders...)
+		c.credentials.Headers = append(c.credentials.Headers, st.traits.CredentialHeaders...)
+		c.credentials.Params = append(c.credentials.Params, st.traits.CredentialParams...)
 	}
 	for _, st := range c.steps {
 		for _, name := range st.traits.IdentityHeaders {
 			list := &c.identity
-			if slices.ContainsFunc(credentials, func(other string) bool { return strings.EqualFold(name, other) }) {
+			if slices.ContainsFunc(c.credentials.Headers, func(other string) bool { return strings.EqualFold(name, other) }) {
 				list = &c.ambiguous
 			}
 			*list = append(*list, http.CanonicalHeaderKey(name))

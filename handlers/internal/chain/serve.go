@@ -57,6 +57,12 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 	if c.ambiguous != nil {
 		run.sent = r.Header.Clone()
 	}
+	if c.reportsUsage {
+		extra := state.Extra()
+		if extra.Sent, extra.Credentials = r.Header.Clone(), c.credentials; m.Route.Service != nil {
+			extra.RouteService = m.Route.Service.Resource
+		}
+	}
 	var err error
 	// A browser sends its preflight without credentials, and the step responds to it.
 	if run.unverified = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r); m.Routing.Ambiguity == nil || run.unverified {
@@ -151,6 +157,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			return ambiguity.Err
 		}
 		state.MarkPersonal() // a cache among the steps does not know the user whom Verify has seen
+	}
+	if extra := state.PeekExtra(); extra != nil && extra.Admitted != nil && !unadmitted && l.chain.Match.Routing.Rejection == nil {
+		return extra.Admitted(w, r, l.last)
 	}
 	return l.last.ServeHTTP(w, r)
 }

@@ -3,25 +3,33 @@ package request
 import (
 	"context"
 	"net/http"
-	"slices"
 
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"go.uber.org/zap/zapcore"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
-	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Extra is the state that few requests need: token counts, failover and error formats.
 type Extra struct {
 	// Budgets are the counters to which Usage is charged.
-	Budgets []ratelimit.Claim
+	Budgets []Budget
 	Usage   *tail.Usage
+
+	// Admitted runs between the last step and the route's hooks. It may be nil.
+	Admitted func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
+	// These are set if a step reports usage.
+	Sent         http.Header // before the first step
+	Credentials  Credentials
+	RouteService *resource.Service // may be nil
 
 	// Service replaces that of the route, unless it is "". RetryOn is set from the service that gets the request.
 	Service    string
 	RetryOn    []int
 	FailedOver bool
+	target     *resource.Service
 
 	// WriteError writes the error responses of the policy ErrorPolicy. It may be nil.
 	WriteError  func(w http.ResponseWriter, r *http.Request, status int, message string)
@@ -50,16 +58,11 @@ func (s *State) Detour(ctx context.Context, via func(context.Context, gateway.Ma
 		if extra.Service != "" {
 			m, err = via(ctx, m, extra.Service)
 		}
-		extra.RetryOn = m.RetryOn()
+		if extra.RetryOn = m.RetryOn(); m.Route.Service != nil {
+			extra.target = m.Route.Service.Resource
+		}
 	}
 	return m, err
-}
-
-// AddBudget adds a counter to Budgets, unless it is there.
-func (e *Extra) AddBudget(claim ratelimit.Claim) {
-	if !slices.ContainsFunc(e.Budgets, func(other ratelimit.Claim) bool { return other.Key == claim.Key }) {
-		e.Budgets = append(e.Budgets, claim)
-	}
 }
 
 // usage returns the Usage of e, which may be nil.

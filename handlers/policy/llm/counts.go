@@ -1,88 +1,79 @@
 package llm
 
 import (
+	"slices"
+
 	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 )
 
-// counts is what a response says about its tokens. Streams report running totals, so the highest value is kept.
+// tally is a number of tokens. input includes cached.
+type tally struct{ input, cached, output int }
+
+// iteration is work that Anthropic reports beside the message, such as compaction or an advisor.
+type iteration struct {
+	model string
+	tally
+}
+
+// counts is what a response says about its tokens.
 type counts struct {
-	input, cacheRead, cacheWrite int // Anthropic's input excludes the other two
-	cached                       int // OpenAI's input includes it
-	output, total                int
-	compacted, summary           int // Anthropic's input and output for compaction, which the others exclude
-	hasInput, final              bool
-	ending                       bool // whether all text seems to have been sent, so that usage is next
-	binary                       bool // whether the body is audio or an image
-	estimate                     int  // of the output tokens
+	tally
+	cacheWrite int // the part of input that Anthropic has written to its cache
+	iterations []iteration
+
+	final    bool // whether the tally covers all text so far
+	noInput  bool // whether the response says that there was none
+	failed   bool // whether the response has reported an error before any text
+	ending   bool // whether all text seems to have been sent, so that usage is next
+	binary   bool // whether the body is audio or an image
+	streamed int  // bytes of text in events
+	estimate int  // of the output tokens
 }
 
-// tokens estimates the tokens of some bytes of text.
-func tokens(size int) int { return (size + 3) / 4 }
-
-// maxEncoded is the most bytes of a run of base64 that count towards an estimate. Such runs are images or files, which
-// take far fewer tokens than their size suggests.
-const maxEncoded = 8 << 10
-
-type estimator struct{ size, run int }
-
-// add takes in a part, and returns the estimate so far.
-func (e *estimator) add(p []byte) int {
-	for _, c := range p {
-		if e.run++; c <= '"' || c >= '{' { // a space, a quote, or a byte of another script
-			e.run = 0
-		}
-		if e.run <= maxEncoded {
-			e.size++
+// read takes in a response or an event.
+func (c *counts) read(doc gjson.Result) {
+	if err := first(doc, "error", "response.error"); err.IsObject() || err.Str != "" || doc.Get("type").Str == "error" {
+		c.failed = c.streamed == 0
+	}
+	for _, api := range readers {
+		if first(doc, api.marks...).Type != gjson.Null {
+			api.read(c, doc)
+			return
 		}
 	}
-	return tokens(e.size)
 }
 
-// read takes in a usage object. last is false if a later one will have the output tokens.
-func (c *counts) read(usage gjson.Result, last bool) {
-	if !usage.IsObject() {
-		return
+func bounded(n float64) int {
+	if n > 0 { // and not NaN
+		return int(min(n, policy.MaxUsage))
 	}
-	set := func(to *int, paths ...string) (found bool) {
-		for _, path := range paths {
-			if v := usage.Get(path); v.Type == gjson.Number && v.Num > 0 { // some servers send zeros until the end
-				*to, found = max(*to, bounded(v.Num)), true
-			}
-		}
-		return found
-	}
-	input := set(&c.input, "prompt_tokens", "input_tokens")
-	output := set(&c.output, "completion_tokens", "output_tokens")
-	total := set(&c.total, "total_tokens")
-	set(&c.cached, "prompt_tokens_details.cached_tokens", "input_tokens_details.cached_tokens")
-	if !usage.Get("prompt_tokens").Exists() { // servers that translate to OpenAI's format send both forms
-		set(&c.cacheRead, "cache_read_input_tokens")
-		set(&c.cacheWrite, "cache_creation_input_tokens")
-	}
-	compacted, summary := 0.0, 0.0
-	for _, step := range usage.Get(`iterations.#(type=="compaction")#`).Array() {
-		compacted += step.Get("input_tokens").Num + step.Get("cache_read_input_tokens").Num + step.Get("cache_creation_input_tokens").Num
-		summary += step.Get("output_tokens").Num
-	}
-	c.compacted, c.summary = max(c.compacted, bounded(compacted)), max(c.summary, bounded(summary))
-	c.hasInput = c.hasInput || input || total || c.cacheRead+c.cacheWrite > 0
-	c.final = c.final || last && (input || output || total)
+	return 0
 }
 
-func bounded(n float64) int { return int(max(min(n, policy.MaxUsage), 0)) }
-
-// usage returns the reported counts, completed by estimates.
-func (c *counts) usage(call *call) policy.Usage {
-	u := policy.Usage{Input: c.input + c.cacheRead + c.cacheWrite, Cached: c.cached + c.cacheRead, Estimated: !c.final || !c.hasInput}
-	u.Output = max(c.output, c.total-u.Input) // some servers count reasoning only in the total
-	if !c.hasInput {
-		u.Input = call.estimate
+// usage returns the reported counts, completed by estimates. The first has no model; any others are of the models that
+// the request's tools name. It is empty for an error without counts.
+func (c *counts) usage(call *call) []policy.Usage {
+	if c.failed && c.tally == (tally{}) {
+		return nil
 	}
-	if !c.final && !call.embedding && !c.binary {
+	u := policy.Usage{Input: c.input, Cached: c.cached, Output: c.output, Estimated: !c.final}
+	if c.input == 0 && c.iterations == nil && (!c.final || c.output > 0 && !c.noInput) {
+		u.Input, u.Estimated = call.estimate, true
+	}
+	if !c.final && call.kind != llmapi.Embeds && !c.binary {
 		u.Output = max(u.Output, c.estimate)
 	}
-	u.Input, u.Output = u.Input+c.compacted, u.Output+c.summary
-	return u
+	all := []policy.Usage{u}
+	for _, step := range c.iterations {
+		to := &all[0]
+		if slices.Contains(call.toolModels, step.model) {
+			all = append(all, policy.Usage{Model: step.model})
+			to = &all[len(all)-1]
+		}
+		to.Input, to.Cached, to.Output = to.Input+step.input, to.Cached+step.cached, to.Output+step.output
+	}
+	return all
 }

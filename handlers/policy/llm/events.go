@@ -14,10 +14,11 @@ const (
 	keptBuffer = 16 << 10
 )
 
-// eventReader reads the token counts of server-sent events.
+// eventReader reads the token counts of a stream.
 type eventReader struct {
 	counts  *counts
 	client  io.Writer // nil, or the writer of all events but the usage chunk
+	lines   bool      // whether each line is an event, as with Ollama; otherwise they are server-sent events
 	partial []byte    // an incomplete event
 }
 
@@ -35,7 +36,7 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 			break
 		}
 		scanned += i + 1
-		if !endsEvent(data[start : scanned-1]) {
+		if !e.lines && !endsEvent(data[start:scanned-1]) {
 			continue
 		}
 		if e.read(data[start:scanned]) {
@@ -88,31 +89,45 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	if len(event) == 0 {
 		return false
 	}
-	c, text := e.counts, textSize(valueOf(event, `delta"`))
-	c.estimate, c.final = c.estimate+tokens(text), c.final && text == 0
-	c.ending = !c.final && (text == 0 && c.estimate > 0 || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
-	for rest := event; ; {
-		if rest = valueOf(rest, `usage"`); rest == nil {
-			return false
-		}
-		if !bytes.HasPrefix(rest, []byte("null")) { // which every chunk of Chat Completions has
-			break
+	c, sizeOf := e.counts, eventSize
+	if e.lines {
+		sizeOf = outputSize
+	}
+	size := sizeOf(event)
+	if size > 0 {
+		c.streamed += max(size, bytesPerToken) // an event has at least one token
+		c.estimate, c.final, c.failed = tokens(c.streamed), false, false
+	}
+	c.ending = !c.final && (size == 0 && c.estimate > 0 || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
+	if size > 0 && !has(event, `usage"`) && (!e.lines || !has(event, `eval_count"`)) { // nearly all events
+		return false
+	}
+	data := event
+	if !e.lines {
+		data = nil
+		for line := range bytes.Lines(event) {
+			if value, ok := bytes.CutPrefix(line, []byte("data:")); ok {
+				data = append(data, value...)
+			}
 		}
 	}
-	var data []byte
-	for line := range bytes.Lines(event) {
-		if value, ok := bytes.CutPrefix(line, []byte("data:")); ok {
-			data = append(data, value...)
-		}
+	if data == nil && event[0] == '{' { // an error in place of the stream
+		data = event
 	}
 	root := gjson.ParseBytes(data)
-	usage := root.Get("usage")
-	c.read(usage, true)
-	c.read(root.Get("response.usage"), true)
-	c.read(root.Get("message.usage"), false) // Anthropic's message_start
+	c.read(root)
 	c.ending = c.ending && !c.final
 	choices := root.Get("choices")
-	return usage.IsObject() && choices.Exists() && len(choices.Array()) == 0
+	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 && root.Get("error").Type == gjson.Null
+}
+
+// has reports whether an event has a member whose name ends with suffix, and which is not null.
+func has(event []byte, suffix string) bool {
+	for {
+		if event = valueOf(event, suffix); !bytes.HasPrefix(event, []byte("null")) {
+			return event != nil
+		}
+	}
 }
 
 // valueOf returns what follows the first member name that ends with suffix, or nil. It is much faster than parsing.
@@ -133,31 +148,4 @@ func skipSpace(p []byte) []byte {
 		p = p[1:]
 	}
 	return p
-}
-
-// textSize returns the size of the string values in the JSON value at the start of p, without the names of Anthropic's
-// delta types.
-func textSize(p []byte) (size int) {
-	for depth, i := 0, 0; i < len(p); i++ {
-		switch p[i] {
-		case '{', '[':
-			depth++
-		case '}', ']':
-			depth--
-		case '"':
-			start := i + 1
-			for i++; i < len(p) && p[i] != '"'; i++ {
-				if p[i] == '\\' {
-					i++
-				}
-			}
-			if i+1 < len(p) && p[i+1] != ':' && !bytes.HasSuffix(p[start:i], []byte("_delta")) {
-				size += i - start
-			}
-		}
-		if depth <= 0 {
-			break
-		}
-	}
-	return size
 }

@@ -1,13 +1,18 @@
-// Package llm implements the policy llm, for the APIs of language models. It uses only the public policy interface.
+// Package llm implements the policy llm, for the APIs of language models.
 package llm
 
 import (
 	"cmp"
 	"net/http"
+	"net/url"
+	"strings"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 )
 
 // LLM counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages
@@ -22,8 +27,17 @@ type LLM struct {
 	// The largest request body. Default: 32 MiB.
 	MaxBody policy.Size `json:"max_body,omitempty"`
 
-	env   *policy.Env
-	names string // of Models, for an error message
+	// Whether providers accept `stream_options`, with which streams of Chat Completions report their usage. With false, it
+	// is removed from requests. An entry of models can override it. Default: true.
+	StreamOptions *bool `json:"stream_options,omitempty"`
+
+	// Lets clients list, read and delete the completions and responses that the provider has stored, also those of other
+	// clients. Default: such requests get 403.
+	AllowStored *bool `json:"allow_stored,omitempty"`
+
+	env    *policy.Env
+	health health
+	names  string // of Models, for an error message
 }
 
 const defaultMaxBody = 32 << 20
@@ -59,67 +73,59 @@ func Spec() policy.Spec {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	c, err := readCall(r, int64(l.MaxBody))
+	if r.Header["Upgrade"] != nil && !strings.EqualFold(r.Header.Get("Upgrade"), "h2c") || r.Method == http.MethodConnect {
+		return invalid("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
+	}
+	kind, extra := kindOf(r), request.StateOf(r).Extra()
+	if err := l.checkStored(kind); err != nil {
+		return err
+	}
+	c, err := readCall(r, kind, int64(l.MaxBody))
 	if err != nil {
 		return err
 	}
-	if c == nil { // such as GET /v1/models
-		return next.ServeHTTP(w, r)
+	defer func() { extra.Admitted = nil }()
+	r = gateway.Observe(r, func(_ gateway.Copier, out *http.Request) func() {
+		extra.WithholdCredentials(out, policy.User(out) != "" || request.StateOf(out).Identity() != 0)
+		return func() {}
+	})
+	if c != nil {
+		return l.serve(w, r, next, c)
 	}
-	entries := l.Models[c.model]
-	if l.Models == nil {
-		entries = []Entry{{Model: c.model}}
-	} else if entries == nil {
-		return policy.Reject(http.StatusNotFound, "The model %q is not available. Use one of: %s.", c.model, l.names)
-	}
-
-	if l.Models != nil && c.choosesModel != "" {
-		return invalid("This gateway selects the model by the member model only. Remove %s.", c.choosesModel)
-	}
-
-	provider, model := &upstream{call: c}, ""
-	client := newMeter(w, c, func() bool { return provider.meter != nil })
-	ctx, release := provider.detach(r.Context())
-	defer release()
-	defer func() { l.report(r, client, provider.end(), model) }() // also if the response breaks off
-	for i, entry := range entries {
-		model = entry.Model
-		out, err := c.request(r.Clone(ctx), model)
-		if err != nil {
-			return err
-		}
-		attempt := policy.Attempt{Service: entry.Service, Last: i == len(entries)-1, Observe: provider.observe}
-		if failed, err := policy.TryService(client, out, next, attempt); !failed {
-			return err
-		}
-		policy.Count(r, failovers, model)
-	}
-	return nil // the last entry does not fail over
+	extra.Admitted = l.serveRead
+	return next.ServeHTTP(w, r)
 }
 
-// report reports the tokens of a request if the provider may charge for them. provider is nil if none has responded.
-func (l *LLM) report(r *http.Request, client, provider *meter, model string) {
-	client.end()
-	m := cmp.Or(provider, client)
-	u := m.counts.usage(m.call)
-	switch {
-	case provider != nil && provider.reader == nil, u.Estimated && m.call.free:
-		return
-	case provider != nil, !u.Estimated: // a module that responds is charged only what it reports
-	case client.responded() || r.Context().Err() == nil || !policy.Proxied(r):
-		return
-	case l.Models == nil: // the client has left before any provider has confirmed the name
-		model = ""
+// serveRead handles a request without a body after the later steps, which may reject or rewrite it.
+func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	kind := kindOf(r)
+	if err := l.checkStored(kind); err != nil {
+		return err
 	}
-	u.Model = cmp.Or(model, policy.OtherLabel)
-	l.env.ReportUsage(r, u)
-	policy.Add(r, inputTokens, u.Model, u.Input)
-	policy.Add(r, cachedTokens, u.Model, u.Cached)
-	policy.Add(r, outputTokens, u.Model, u.Output)
-	if user := policy.User(r); user != "" {
-		policy.Add(r, consumerTokens, user, u.Input+u.Output)
+	if kind == llmapi.Models && l.Models != nil {
+		return l.serveModels(w, r)
 	}
-	if u.Estimated {
-		policy.Count(r, estimates, u.Model)
+	return next.ServeHTTP(w, r)
+}
+
+func (l *LLM) checkStored(kind llmapi.Kind) error {
+	if kind != llmapi.Stored || l.AllowStored != nil && *l.AllowStored {
+		return nil
 	}
+	return policy.Reject(http.StatusForbidden, "Stored completions and responses are shared by all clients of this gateway. Access to them needs its option allow_stored.")
+}
+
+// kindOf classifies a request by its path, and by the paths that its route and service turn that into.
+func kindOf(r *http.Request) llmapi.Kind {
+	kind := llmapi.KindOf(r.Method, r.URL.Path)
+	chain := request.StateOf(r).Chain
+	if chain == nil || chain.Match.Route == nil || chain.Match.Route.Service == nil {
+		return kind
+	}
+	for _, target := range chain.Match.UpstreamRequest().URLs(r.URL) {
+		if u, err := url.Parse(target); err == nil && kind != llmapi.Stored {
+			kind = cmp.Or(llmapi.KindOf(r.Method, u.Path), kind)
+		}
+	}
+	return kind
 }

@@ -36,6 +36,7 @@ func newMeter(w http.ResponseWriter, c *call, proxied func() bool) *meter {
 // BeforeHeader starts to meter a successful response.
 func (m *meter) BeforeHeader(status int) {
 	if status >= http.StatusOK {
+		m.call.original.Store(nil)
 		m.call.body.Store(nil)
 		if m.status = status; status < http.StatusMultipleChoices && (m.proxied == nil || !m.proxied()) {
 			m.begin(m.Header())
@@ -49,15 +50,16 @@ func (m *meter) begin(h http.Header) {
 	gzipped := encoding == "gzip" || encoding == "x-gzip"
 	media, _, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), ";")
 	events := strings.TrimSpace(media) == "text/event-stream" || m.call.stream && strings.HasPrefix(media, "text/plain")
-	if !events || !gzipped && encoding != "" && encoding != "identity" {
+	lines := strings.TrimSpace(media) == "application/x-ndjson"
+	if !events && !lines || !gzipped && encoding != "" && encoding != "identity" {
 		m.counts.ending, m.counts.binary = !m.call.stream, strings.HasPrefix(media, "audio/") || strings.HasPrefix(media, "image/")
 		m.reader = &objectReader{counts: &m.counts} // which estimates what it cannot parse
-	} else if m.filters = m.call.hideUsage; m.filters {
+	} else if m.filters = m.call.hideUsage && events; m.filters {
 		h.Del("Content-Length")
 		h.Del("Content-Encoding")
 		m.reader = &eventReader{counts: &m.counts, client: m.ResponseWriter}
 	} else {
-		m.reader = &eventReader{counts: &m.counts}
+		m.reader = &eventReader{counts: &m.counts, lines: lines}
 	}
 	if gzipped {
 		m.reader = newInflater(m.reader)

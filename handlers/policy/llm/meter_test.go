@@ -39,7 +39,7 @@ func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.Respon
 		clear(buffer) // a proxy reuses it
 	}
 	m.end()
-	return client, m.counts.usage(m.call)
+	return client, append(m.counts.usage(m.call), policy.Usage{})[0]
 }
 
 func (r response) replace(old, with string) response {
@@ -131,6 +131,8 @@ func TestHiddenUsage(t *testing.T) {
 func TestUnusualResponses(t *testing.T) {
 	stream := func(body string) response { return response{media: eventStream, body: []byte(body)} }
 	object := func(body string) response { return response{media: plainJSON, body: []byte(body)} }
+	lines := func(body string) response { return response{media: "application/x-ndjson", body: []byte(body)} }
+	events := func(data ...string) string { return "data: " + strings.Join(data, "\n\ndata: ") + "\n\n" }
 	estimated := func(output int) policy.Usage { return policy.Usage{Input: 7, Output: output, Estimated: true} }
 	const text = `data: {"choices":[{"delta":{"content":"12345678"}}],"usage":null}` + "\n\n"
 	for name, tt := range map[string]struct {
@@ -159,7 +161,27 @@ func TestUnusualResponses(t *testing.T) {
 		"usage beside choices": {stream(`data: {"choices":[{"delta":{}}],"usage":{"prompt_tokens":1,"completion_tokens":2}}`), policy.Usage{Input: 1, Output: 2}},
 		"several data lines":   {stream(": comment\ndata:{\"usage\":\ndata: {\"prompt_tokens\":1}}\n\n"), policy.Usage{Input: 1}},
 		"usage in the text":    {stream(`data: {"choices":[{"delta":{"content":"\"usage\":{\"prompt_tokens\":1}"}}]}` + "\n\n"), estimated(8)},
-		"not events":           {stream("\x00\xff\r\r\ndata: ]]\"usage\":"), estimated(0)},
+		"error":                {object(`{"error":{"code":502}}`), policy.Usage{}},
+		"no error":             {object(`{"error":null}`), estimated(4)},
+		"error event":          {stream(events(`{"choices":[{"delta":{"role":"assistant"}}]}`, `{"error":{"code":502}}`)), policy.Usage{}},
+		"failed response":      {stream(events(`{"type":"response.failed","response":{"error":{},"usage":null}}`)), policy.Usage{}},
+		"error after text":     {stream(text + events(`{"error":{}}`)), estimated(2)},
+		"error with usage":     {stream(events(`{"error":{},"choices":[],"usage":{"prompt_tokens":3}}`)), policy.Usage{Input: 3}},
+		"Mistral":              {object(`{"usage":{"prompt_tokens":9,"num_cached_tokens":5}}`), policy.Usage{Input: 9, Cached: 5}},
+		"Groq":                 {stream(text + events(`{"x_groq":{"usage":{"prompt_tokens":9,"completion_tokens":1}}}`)), policy.Usage{Input: 9, Output: 1}},
+		"Voyage":               {object(`{"usage":{"total_tokens":9}}`), policy.Usage{Input: 9}},
+		"Cohere":               {stream(events(`{"delta":{"usage":{"tokens":{"input_tokens":9,"output_tokens":1},"cached_tokens":5}}}`)), policy.Usage{Input: 9, Cached: 5, Output: 1}},
+		"Gemini":               {object(`{"usage":{"total_input_tokens":9,"total_output_tokens":1,"total_thought_tokens":2,"total_tokens":12}}`), policy.Usage{Input: 9, Output: 3}},
+		"Ollama":               {object(`{"prompt_eval_count":9,"done":true,"eval_count":1}`), policy.Usage{Input: 9, Output: 1}},
+		"Ollama's stream":      {lines(`{"response":"a"}` + "\n" + `{"response":"b","prompt_eval_count":9,"eval_count":5}`), policy.Usage{Input: 9, Output: 5}},
+		"aborted Ollama":       {lines(strings.Repeat(`{"model":"llama","message":{"role":"assistant","content":"a"}}`+"\n", 3)), estimated(3)},
+		"aborted completion":   {stream(events(`{"choices":[{"text":"12345678"}]}`)), estimated(2)},
+		"aborted audio":        {stream(strings.Repeat(events(`{"choices":[{"delta":{"audio":{"data":"`+strings.Repeat("A", 6400)+`"}}}]}`), 10)), estimated(20)},
+		"aborted search":       {stream(events(`{"choices":[{"delta":{"annotations":[{"content":"a long page"}],"content":"1234"}}]}`)), estimated(1)},
+		"resumed tool call":    {stream(events(`{"message":{"stop_reason":"tool_use","usage":{"input_tokens":0,"output_tokens":0}}}`)), policy.Usage{}},
+		"streamed compaction": {stream(events(`{"message":{"usage":{"input_tokens":10,"cache_read_input_tokens":90}}}`,
+			`{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"compaction","input_tokens":10,"cache_read_input_tokens":90}]}}`)), policy.Usage{Input: 101, Cached: 90, Output: 2}},
+		"not events": {stream("\x00\xff\r\r\ndata: ]]\"usage\":"), estimated(0)},
 	} {
 		for _, hide := range []bool{false, true} {
 			if client, got := tt.pass(hide, tt.body); got != tt.want || !bytes.Equal(client.Body.Bytes(), tt.body) {
@@ -175,6 +197,7 @@ func TestLargeResponses(t *testing.T) {
 	object := &objectReader{counts: new(counts)}
 	_, _ = io.WriteString(object, `{"usage":{"prompt_tokens":1},"data":`)
 	_, _ = object.Write(filler)
+	_ = object.Close()
 	if cap(object.member) > 1<<10 || object.counts.input != 1 {
 		t.Errorf("the reader of an object keeps %d bytes, and has counted %+v", cap(object.member), object.counts)
 	}

@@ -2,20 +2,23 @@ package llm
 
 import (
 	"bytes"
+	"slices"
+	"strings"
 
 	"github.com/tidwall/gjson"
 )
 
-// maxMember is the size of the largest usage member that is parsed.
+// maxMember is the size of the largest member that is parsed.
 const maxMember = 64 << 10
 
-// objectReader reads the member usage of a JSON object in constant memory. Embeddings can have hundreds of megabytes.
+// objectReader reads the reportMembers of a JSON object in constant memory. Embeddings can have hundreds of megabytes.
 type objectReader struct {
 	counts            *counts
 	estimator         estimator
 	depth             int
 	inString, escaped bool
 	member            []byte // the start of the current member of the outer object
+	kept              []byte // the earlier reportMembers, each followed by a comma
 	ended             bool
 }
 
@@ -49,25 +52,33 @@ func (o *objectReader) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-const usageName = `"usage"`
+// maxName is more than the size of any of reportMembers.
+const maxName = 24
 
-// keep appends to the current member, as long as that can be usage.
+func (o *objectReader) wanted() bool {
+	return slices.ContainsFunc(reportMembers, func(name string) bool { return bytes.HasPrefix(o.member, []byte(name)) })
+}
+
+// keep appends to the current member, as long as that can be wanted.
 func (o *objectReader) keep(p []byte) {
 	if len(o.member) == 0 {
 		p = skipSpace(p)
 	}
-	n := min(len(p), max(len(usageName)-len(o.member), 0))
-	if o.member = append(o.member, p[:n]...); bytes.HasPrefix(o.member, []byte(usageName)) {
+	n := min(len(p), max(maxName-len(o.member), 0))
+	if o.member = append(o.member, p[:n]...); o.wanted() {
 		o.member = append(o.member, p[n:min(len(p), n+maxMember-len(o.member))]...)
 	}
 }
 
 func (o *objectReader) endMember(p []byte) {
-	if o.keep(p); bytes.HasPrefix(o.member, []byte(usageName)) {
-		o.counts.read(gjson.ParseBytes(valueOf(o.member, usageName)), true)
+	if o.keep(p); o.wanted() && len(o.kept) < maxMember {
+		o.kept = append(append(o.kept, o.member...), ',')
 	}
 	o.member = o.member[:0]
 }
 
 // Close implements [io.Closer].
-func (*objectReader) Close() error { return nil }
+func (o *objectReader) Close() error {
+	o.counts.read(gjson.Parse("{" + strings.TrimSuffix(string(o.kept), ",") + "}"))
+	return nil
+}

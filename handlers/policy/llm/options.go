@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 const (
@@ -20,23 +21,20 @@ const (
 
 // Entry is a model of a service.
 type Entry struct {
-	Service string `json:"service,omitempty"`
-	Model   string `json:"model,omitempty"`
+	Service       string `json:"service,omitempty"`
+	Model         string `json:"model,omitempty"`
+	StreamOptions *bool  `json:"stream_options,omitempty"`
 
 	unknown string // the name of another member
 }
 
 // UnmarshalJSON implements [json.Unmarshaler]. It leaves unknown members to Provision, which knows their place.
 func (e *Entry) UnmarshalJSON(data []byte) error {
-	var members map[string]string
-	err := json.Unmarshal(data, &members)
-	for name, value := range members {
-		switch name {
-		case "service":
-			e.Service = value
-		case "model":
-			e.Model = value
-		default:
+	type fields Entry
+	var members map[string]json.RawMessage
+	err := cmp.Or(json.Unmarshal(data, &members), json.Unmarshal(data, (*fields)(e)))
+	for name := range members {
+		if name != "service" && name != "model" && name != "stream_options" {
 			e.unknown = max(e.unknown, name)
 		}
 	}
@@ -62,7 +60,7 @@ func (l *LLM) Provision(caddy.Context) error {
 		}
 		for i := range entries {
 			if unknown := entries[i].unknown; unknown != "" {
-				return policy.OptionError(fmt.Sprintf("models.%s[%d]", name, i), "has the unknown member %.50q: an entry has service and model", unknown)
+				return policy.OptionError(fmt.Sprintf("models.%s[%d]", name, i), "has the unknown member %.50q: an entry has service, model and stream_options", unknown)
 			}
 			if entries[i].Model = cmp.Or(entries[i].Model, name); !validModel(entries[i].Model) {
 				return policy.OptionError(fmt.Sprintf("models.%s[%d].model", name, i), "must be %s", modelSyntax)
@@ -72,8 +70,19 @@ func (l *LLM) Provision(caddy.Context) error {
 	if len(names) > listedNames {
 		names = append(names[:listedNames], "…")
 	}
-	l.names = strings.Join(names, ", ")
+	l.names, l.health.entries = strings.Join(names, ", "), map[target]failures{}
 	return nil
+}
+
+// AdjustTraits implements [policy.TraitsAdjuster].
+func (l *LLM) AdjustTraits(t *policy.Traits) {
+	recent := l.StreamOptions != nil || l.AllowStored != nil
+	for _, entries := range l.Models {
+		recent = recent || slices.ContainsFunc(entries, func(e Entry) bool { return e.StreamOptions != nil })
+	}
+	if recent {
+		t.Level = state.LevelDeny
+	}
 }
 
 // Lint implements [policy.Linter].

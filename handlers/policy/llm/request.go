@@ -1,6 +1,7 @@
 package llm
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,18 +17,27 @@ import (
 	"github.com/tidwall/sjson"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 )
 
 // call is a request to a model.
 type call struct {
-	body         atomic.Pointer[[]byte] // nil once the response has begun, so that an open stream does not keep its prompt
+	// The bodies of the client and of the current attempt are nil once the response has begun, so that an open stream does
+	// not keep its prompt.
+	original, body atomic.Pointer[[]byte]
+
+	kind         llmapi.Kind
 	model        string
+	mentions     []mention // in original
+	choosesModel string    // what else in the request may select a model, or ""
 	stream       bool
-	hideUsage    bool // whether the stream has a usage chunk that the client did not ask for
-	free         bool // whether the endpoint only counts tokens
-	embedding    bool
-	choosesModel string // what else in the request selects a model, or ""
-	estimate     int    // of the input tokens
+	lacksUsage   bool // whether the stream has usage only if the gateway asks for it
+	estimate     int  // of the input tokens
+	reservation  int  // the tokens that it may use
+
+	// Of the current attempt.
+	hideUsage  bool     // whether the stream has a usage chunk that the client did not ask for
+	toolModels []string // what the provider calls the other mentions
 }
 
 const modelSyntax = "1 to 200 bytes without control characters"
@@ -59,10 +69,7 @@ func isAnthropic(r *http.Request) bool {
 }
 
 // readCall reads and validates a request. It returns nil for one that cannot use tokens.
-func readCall(r *http.Request, limit int64) (*call, error) {
-	if r.Header["Upgrade"] != nil && !strings.EqualFold(r.Header.Get("Upgrade"), "h2c") || r.Method == http.MethodConnect {
-		return nil, invalid("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
-	}
+func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	body, err := readBody(r, limit)
 	if err != nil || len(body) == 0 && r.Method != http.MethodPost {
 		return nil, err
@@ -71,7 +78,8 @@ func readCall(r *http.Request, limit int64) (*call, error) {
 	if !json.Valid(body) || !root.IsObject() { // unlike gjson, encoding/json bounds the depth
 		return nil, invalid("The request body must be a JSON object.")
 	}
-	top, err := members(root, "model", "stream", "stream_options", "background", "messages", "models", "fallbacks")
+	top, err := members(root, "model", "stream", "stream_options", "background", "messages", "models", "fallbacks",
+		"n", "max_tokens", "max_completion_tokens", "max_output_tokens")
 	if err != nil {
 		return nil, err
 	}
@@ -84,26 +92,45 @@ func readCall(r *http.Request, limit int64) (*call, error) {
 	case background.Type != gjson.Null && background.Type != gjson.False:
 		return nil, invalid("This gateway cannot count the tokens of a background response. Remove background.")
 	}
-	name := endpoint(r)
-	c := &call{
-		model: strings.Clone(model.Str), stream: stream.Bool(), estimate: new(estimator).add(body),
-		free: name == "count_tokens" || name == "input_tokens", embedding: name == "embeddings",
-	}
+	c := &call{kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), estimate: new(estimator).add(body)}
+	c.reservation = c.mostTokens(top[7].Float(), max(top[8].Float(), top[9].Float(), top[10].Float()))
 	switch {
+	case !c.findModels(root, false, 0):
+		c.choosesModel = fmt.Sprintf("options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth)
 	case top[5].Type != gjson.Null: // OpenRouter
 		c.choosesModel = "models"
 	case top[6].Type != gjson.Null: // Anthropic
 		c.choosesModel = "fallbacks"
-	case strings.Contains(strings.ToLower(r.URL.Path), "/deployments/"): // Azure
+	case slices.Contains(llmapi.Segments(r.URL.Path), "deployments"): // Azure
 		c.choosesModel = "the deployment from the path, and use /openai/v1"
+	case kind == llmapi.Other && slices.Contains(llmapi.Segments(r.URL.Path), "models"): // Gemini
+		c.choosesModel = "the model from the path"
 	}
-	if c.stream && (name == "completions" || messages.Exists() && !isAnthropic(r)) {
-		if body, c.hideUsage, err = askForUsage(body, options); err != nil {
+	if c.stream && (endpoint(r) == "completions" || messages.Exists() && !isAnthropic(r)) {
+		if c.lacksUsage, err = lacksUsage(options); err != nil {
 			return nil, err
 		}
 	}
-	c.body.Store(&body)
+	c.original.Store(&body)
 	return c, nil
+}
+
+// Bounds of the output that is reserved for a request.
+const (
+	defaultOutput = 4096
+	maxOutput     = 128 << 10
+	maxChoices    = 128
+)
+
+// mostTokens returns the reservation for a number of choices with a limit on the output of each. Both may be 0.
+func (c *call) mostTokens(choices, output float64) int {
+	switch c.kind {
+	case llmapi.Counts:
+		return 0
+	case llmapi.Embeds:
+		return c.estimate
+	}
+	return c.estimate + min(max(bounded(choices), 1), maxChoices)*min(cmp.Or(bounded(output), defaultOutput), maxOutput)
 }
 
 func readBody(r *http.Request, limit int64) ([]byte, error) {
@@ -153,32 +180,48 @@ func members(object gjson.Result, names ...string) (values []gjson.Result, err e
 	return values, err
 }
 
-// askForUsage makes a stream of Chat Completions end with a usage chunk, and reports whether the client had not.
-func askForUsage(body []byte, options gjson.Result) (_ []byte, added bool, err error) {
+// lacksUsage reports whether the stream_options of Chat Completions do not ask for a usage chunk.
+func lacksUsage(options gjson.Result) (bool, error) {
 	if options.Type != gjson.Null && !options.IsObject() {
-		return nil, false, invalid("stream_options must be an object.")
+		return false, invalid("stream_options must be an object.")
 	}
 	include, err := members(options, "include_usage")
-	if err != nil || include[0].Type == gjson.True {
-		return body, false, err
-	}
-	if body, err = sjson.SetBytes(body, "stream_options.include_usage", true); err != nil {
-		return nil, false, fmt.Errorf("set stream_options: %w", err)
-	}
-	return body, true, nil
+	return include[0].Type != gjson.True, err
 }
 
-// request prepares a copy of the client's request for one attempt.
-func (c *call) request(out *http.Request, model string) (*http.Request, error) {
-	body := *c.body.Load()
-	if model != c.model {
-		var err error
-		if body, err = sjson.SetBytes(body, "model", model); err != nil {
-			return nil, fmt.Errorf("set model: %w", err)
-		}
-		c.body.Store(&body)
-		c.model = model
+// setStreamOptions asks for a usage chunk, or removes stream_options if the provider does not accept it.
+func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
+	switch c.hideUsage = accepted && c.lacksUsage; {
+	case c.hideUsage:
+		return sjson.SetBytes(body, "stream_options.include_usage", true)
+	case !accepted:
+		return sjson.DeleteBytes(body, "stream_options")
 	}
+	return body, nil
+}
+
+// rename returns the client's body with the names that a provider has for its models.
+func (c *call) rename(resolve func(name string) string) (body []byte) {
+	original, done := *c.original.Load(), 0
+	c.toolModels = nil
+	for _, m := range c.mentions {
+		name := resolve(m.name)
+		if name != m.name {
+			body, done = gjson.AppendJSONString(append(body, original[done:m.start]...), name), m.end
+		}
+		if m.name != c.model && validModel(name) {
+			c.toolModels = append(c.toolModels, name)
+		}
+	}
+	if body == nil {
+		return original
+	}
+	return append(body, original[done:]...)
+}
+
+// prepare turns a copy of the client's request into that of an attempt.
+func (c *call) prepare(out *http.Request, body []byte) {
+	c.body.Store(&body)
 	out.GetBody = func() (io.ReadCloser, error) {
 		if body := c.body.Load(); body != nil {
 			return &bodyReader{*body}, nil
@@ -197,7 +240,6 @@ func (c *call) request(out *http.Request, model string) (*http.Request, error) {
 	} else {
 		out.Header.Set("Accept-Encoding", "gzip")
 	}
-	return out, nil
 }
 
 // bodyReader reads a body from memory, and releases it at the end.

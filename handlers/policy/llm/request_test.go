@@ -6,11 +6,15 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/policytest"
+	services "github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 func init() { policy.Register(Spec()) }
@@ -18,7 +22,7 @@ func init() { policy.Register(Spec()) }
 const chat = "/v1/chat/completions"
 
 func TestRequests(t *testing.T) {
-	handler, err := policytest.Load(t, "llm", `{"models": {"a": [{}], "fast": [{"model": "b\""}]}, "max_body": "64KiB"}`, nil)
+	handler, err := policytest.Load(t, "llm", `{"models": {"a": [{}], "far": [{"service": "s", "stream_options": false}], "fast": [{"model": "b\""}]}, "max_body": "64KiB"}`, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,12 +32,24 @@ func TestRequests(t *testing.T) {
 		want               string // the upstream's body, or a part of the reason
 	}{
 		{chat, "", ` { "n":1.0, "model" : "a" }`, 200, ` { "n":1.0, "model" : "a" }`},
-		{chat, "", `{"x":{"model":"fast"}, "mod\u0065l": "f\u0061st", "n": 12345678901234567890}`, 200, `{"x":{"model":"fast"}, "mod\u0065l": "b\"", "n": 12345678901234567890}`},
+		{chat, "", `{"metadata":{"model":"fast"}, "mod\u0065l": "f\u0061st", "n": 12345678901234567890}`, 200, `{"metadata":{"model":"fast"}, "mod\u0065l": "b\"", "n": 12345678901234567890}`},
 		{chat, "", `{"model":"a","stream":true}`, 200, `{"model":"a","stream":true,"stream_options":{"include_usage":true}}`},
 		{chat, "Anthropic-Version: 1", `{"model":"a","stream":true,"stream_options":null}`, 200, `{"model":"a","stream":true,"stream_options":{"include_usage":true}}`},
 		{"/chat", "", `{"model":"a","messages":[],"stream":true,"stream_options":{"include_usage":false,"x":1}}`, 200, `{"model":"a","messages":[],"stream":true,"stream_options":{"include_usage":true,"x":1}}`},
 		{"/v1/messages", "", `{"model":"a","messages":[],"stream":true}`, 200, `{"model":"a","messages":[],"stream":true}`},
 		{"/v1/responses", "", `{"model":"a","stream":true,"background":false}`, 200, `{"model":"a","stream":true,"background":false}`},
+		{chat, "", `{"model":"far","stream":true}`, 200, `{"model":"far","stream":true}`},
+		{chat, "", `{"model":"far","stream":true,"stream_options":{}}`, 200, `{"model":"far","stream":true}`},
+		{chat, "", ` { "tools": [ 1, { "model" : "fast" } ], "model":"fast"}`, 200, ` { "tools": [ 1, { "model" : "b\"" } ], "model":"b\""}`},
+		{chat, "", `{"model":"a","input":[ {"model":"c", "tools": [{"model":"fast"}]}]}`, 200, `{"model":"a","input":[ {"model":"c", "tools": [{"model":"b\""}]}]}`},
+		{chat, "", `{"model":"a","tools":[{"type":"function","parameters":{"model":"c"}}]}`, 200, `{"model":"a","tools":[{"type":"function","parameters":{"model":"c"}}]}`},
+		{chat, "", `{"model":"a","tools":[{"model":"a","Model":"b"}]}`, 404, `"b" is not available`},
+		{chat, "", `{"model":"a","tools":[{"type":"advisor","parameters":{"other_models":["b"]}}]}`, 404, `"b" is not available`},
+		{chat, "", `{"model":"a","moderation":{"model":"b"}}`, 404, `"b" is not available`},
+		{chat, "", `{"model":"a","tools":[{"model":"far"}]}`, 400, "different providers"},
+		{chat, "", `{"x":` + strings.Repeat("[", 20) + strings.Repeat("]", 20) + `,"model":"a"}`, 400, "nested"},
+		{"/v1/responses/1/cancel", "", `{"model":"a"}`, 403, "allow_stored"},
+		{"/v1/models/b:generateContent", "", `{"model":"a"}`, 400, "Remove the model from the path"},
 		{chat, "", ``, 400, "must be a JSON object"},
 		{chat, "", `[{"model":"a"}]`, 400, "must be a JSON object"},
 		{chat, "", `{"model":"a"} {"model":"b"}`, 400, "must be a JSON object"},
@@ -53,7 +69,7 @@ func TestRequests(t *testing.T) {
 		{chat, "", `{"model":"a","models":["b"]}`, 400, "Remove models"},
 		{"/v1/messages", "", `{"model":"a","fallbacks":[{"model":"b"}]}`, 400, "Remove fallbacks"},
 		{"/openai/deployments/b/chat/completions", "", `{"model":"a"}`, 400, "Remove the deployment"},
-		{chat, "", `{"model":"b"}`, 404, `"b" is not available. Use one of: a, fast.`},
+		{chat, "", `{"model":"b"}`, 404, `"b" is not available. Use one of: a, far, fast.`},
 		{chat, "", `{"model":"a"}` + strings.Repeat(" ", 64<<10), 413, "65536 bytes"},
 		{chat, "Content-Encoding: gzip", `{"model":"a"}`, 415, "compressed"},
 	} {
@@ -128,4 +144,51 @@ func TestEstimateInput(t *testing.T) {
 			t.Errorf("%s: %d tokens, want %d", name, got, tt.want)
 		}
 	}
+}
+
+// A hung entry gets three requests, then one probe at growing intervals, and all again once it responds.
+func TestHungEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		handler, err := policytest.Load(t, "llm", `{"models": {"a": [{"model": "big"}, {"model": "small"}]}}`, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := new(hangingProvider)
+		for i, tt := range []struct {
+			pause time.Duration
+			hangs bool
+			want  int
+		}{{0, true, 3}, {time.Second, true, 1}, {time.Second, true, 0}, {time.Second, false, 10}} {
+			time.Sleep(tt.pause)
+			*p = hangingProvider{hangs: tt.hangs}
+			for range 10 {
+				r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, chat, strings.NewReader(`{"model":"a"}`))
+				if result := policytest.Serve(r, handler, p); result.Code != http.StatusOK {
+					t.Fatal(result.Code, result.Reason)
+				}
+			}
+			if p.asked != tt.want {
+				t.Errorf("round %d: the first entry got %d requests, want %d", i, p.asked, tt.want)
+			}
+		}
+	})
+}
+
+// hangingProvider stands for the proxy to a service whose model big may hang.
+type hangingProvider struct {
+	hangs bool
+	asked int
+}
+
+func (p *hangingProvider) ServeHTTP(_ http.ResponseWriter, r *http.Request, _ caddyhttp.Handler) error {
+	state := request.StateOf(r)
+	if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "big") {
+		if p.asked++; p.hangs {
+			time.Sleep(time.Minute)
+			state.Fault = &services.Fault{Err: io.EOF}
+			return caddyhttp.Error(http.StatusGatewayTimeout, io.EOF)
+		}
+	}
+	state.OnResult(&http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody}, nil)
+	return nil
 }

@@ -87,7 +87,11 @@ func (l *RateLimit) decideAgain(r *http.Request, claim *ratelimit.Claim, at plac
 
 // RetryAfter implements [policy.Throttler].
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
-	claim, key := l.claim(l.read(r))
+	at, who, rule := l.read(r)
+	if l.countsTokens() && !request.StateOf(r).ServedBy(at.service()) {
+		return 0
+	}
+	claim, key := l.claim(at, who, rule)
 	if claim.Mode = l.peekMode(); request.StateOf(r).Counted.Has(key) && !l.byPosition() {
 		claim.Mode = ratelimit.Counted
 	}

@@ -2,6 +2,7 @@ package ratelimit
 
 import (
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -11,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 const tokens = "tokens"
@@ -39,17 +41,47 @@ func (l *RateLimit) checkCount() error {
 	return nil
 }
 
-// serveTokens admits a request while the count is below the limit. [policy.Env.ReportUsage] charges it later.
+// service returns the service that lists a limit, or "".
+func (p place) service() string {
+	if p.owner.Kind == "service" {
+		return p.owner.Name
+	}
+	return ""
+}
+
+// serveTokens admits a request while the count is below the limit. The policy llm reserves tokens after the last step, and
+// [policy.Env.ReportUsage] charges them.
 func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	at, who, rule := l.read(r)
+	state := request.StateOf(r)
+	if !state.ServedBy(at.service()) {
+		return next.ServeHTTP(w, r)
+	}
 	claim, _ := l.claim(at, who, rule)
 	claim.Mode = ratelimit.Below
-	state, d := request.StateOf(r), rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
-	l.announce(w.Header(), rule, d)
-	if state.Limited = !d.Pass; state.Limited {
-		until := clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
-		return policy.Reject(http.StatusTooManyRequests, "the budget of %d tokens in %s is used up; try again at %s", rule.Limit(), l.span(), until)
+	chain, index, header := state.Chain, int(state.Index), w.Header()
+	d, item := rehearsal.Decide(r.Context(), l.env.Limiter, &claim), len(header["Ratelimit"])
+	l.announce(header, rule, ratelimit.Decision{Pass: true, Left: d.Left, More: d.More})
+	reject := func(d ratelimit.Decision) error {
+		reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
+		if d.Pass {
+			d, reason = ratelimit.Decision{More: time.Second}, "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
+		}
+		if items := header["Ratelimit"]; item < len(items) {
+			items[item] = rule.remaining(d)
+		}
+		header["Retry-After"] = []string{seconds(d.More)}
+		if state.Limited = true; chain != nil {
+			state.Enter(chain, index)
+		}
+		return policy.Reject(http.StatusTooManyRequests, "the budget of %d tokens in %s %s", rule.Limit(), l.span(), reason)
 	}
-	state.Extra().AddBudget(claim)
+	// A later llm may choose another service. If not, its reservation fails.
+	chooses := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
+	if !d.Pass && (at.service() == "" || !slices.ContainsFunc(chain.Source.Steps[index:], chooses)) {
+		return reject(d)
+	}
+	extra := state.Extra()
+	state.Limited, extra.Budgets = false, append(extra.Budgets, request.Budget{Limiter: l.env.Limiter, Claim: claim, Service: at.service(), Reject: reject})
 	return next.ServeHTTP(w, r)
 }

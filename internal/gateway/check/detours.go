@@ -11,6 +11,7 @@ import (
 // detourWarnings reports the guards and token limits of a service that requests skip, because a step such as llm or mirror
 // names the service. It covers the changed resources, and the stored routes that name a service whose steps change.
 func (c *checker) detourWarnings() {
+	c.llmWarnings()
 	for _, run := range c.runs {
 		for _, ref := range resource.ServiceUses(run.of) {
 			c.detourWarning(run.of.Key(), run.steps, ref)
@@ -41,7 +42,7 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 	}
 	for _, step := range service.Steps() {
 		traits := c.exposure.traitsOf(asGuard(step))
-		if (traits.Guard != policyinfo.NoGuard || traits.NeedsUsage) && !slices.ContainsFunc(steps, func(own resource.Step) bool { return asGuard(own) == asGuard(step) }) {
+		if (traits.Guard != policyinfo.NoGuard || traits.NeedsUsage && !ref.IsModelEntry()) && !slices.ContainsFunc(steps, func(own resource.Step) bool { return asGuard(own) == asGuard(step) }) {
 			c.warn("%s %s: %s: requests reach service %s without its step %s: list that step here too", of.Kind, of.Name, ref.Field, ref.Target.Name, step.Policy+step.Module)
 		}
 	}

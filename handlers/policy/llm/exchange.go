@@ -1,0 +1,162 @@
+package llm
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+)
+
+// exchange is a call on its way through the entries of its model.
+type exchange struct {
+	*LLM
+	call     *call
+	state    *request.State
+	service  string // of the route
+	client   *meter
+	provider upstream
+
+	model   string // that the last attempt has sent
+	sent    bool   // whether that attempt has reached the proxy
+	final   bool   // whether only skipped entries are left, so that any response is better than moving on
+	release func() // ends its reservation; may be nil
+}
+
+// serve tries the entries of a call, skipped ones last, and charges it.
+func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call) error {
+	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: upstream{call: c}}
+	extra := x.state.Extra()
+	if extra.RouteService != nil {
+		x.service = extra.RouteService.Name
+	}
+	entries, err := l.entries(c, x.service)
+	if err != nil {
+		return err
+	}
+	x.client = newMeter(w, c, func() bool { return x.provider.meter != nil })
+	ctx, stop := x.provider.detach(gateway.Observe(r, x.observe).Context())
+	defer stop()
+	defer x.unreserve()
+	defer x.report(r) // also if the response breaks off
+	extra.Admitted = x.reserve
+	tracked, budgets := len(entries) > 1 && rehearsal.Of(ctx) == nil, len(extra.Budgets)
+	for {
+		i := max(0, slices.IndexFunc(entries, func(e Entry) bool { return !tracked || l.health.admits(x.target(r, e), c) }))
+		extra.FailedOver = extra.FailedOver || i > 0
+		x.final = tracked && !slices.ContainsFunc(entries[i+1:], func(e Entry) bool { return l.health.available(x.target(r, e)) })
+		if failed, err := x.try(r.Clone(ctx), next, entries[i], len(entries) == 1, tracked); !failed {
+			return err
+		}
+		policy.Count(r, failovers, x.model)
+		x.unreserve()
+		entries, extra.Budgets = slices.Delete(entries, i, i+1), extra.Budgets[:budgets]
+	}
+}
+
+func (x *exchange) target(r *http.Request, e Entry) target {
+	return target{x.state.Namespace, cmp.Or(e.Service, x.service), e.Model, change.ViewOf(r.Context()).Applies()}
+}
+
+// try sends a copy of the request to an entry. If the entry is tracked, it records its health.
+func (x *exchange) try(out *http.Request, next caddyhttp.Handler, entry Entry, last, tracked bool) (failed bool, err error) {
+	attempt := policy.Attempt{Service: entry.Service, Last: last, Observe: x.provider.observe}
+	if tracked {
+		t, earlier, began := x.target(out, entry), x.state.Fault, time.Now()
+		attempt.Observe = func(res *http.Response) {
+			x.health.responded(t)
+			x.provider.observe(res)
+		}
+		defer func() {
+			fault, waiting := x.state.Fault, x.provider.meter == nil && out.Context().Err() == nil
+			x.health.record(t, x.call, began, waiting && fault != earlier && fault != nil && fault.Err != nil)
+		}()
+	}
+	x.model, x.sent, x.state.Extra().Service = entry.Model, false, entry.Service
+	if x.release, err = x.state.Reserve(out.Context(), 0); err != nil { // a service's budget before llm has left this open
+		return false, err
+	}
+	body := x.call.rename(func(name string) string {
+		if name == x.call.model {
+			return entry.Model
+		}
+		return x.resolve(name, entry, x.service)
+	})
+	if body, err = x.call.setStreamOptions(body, *cmp.Or(entry.StreamOptions, x.StreamOptions, new(true))); err != nil {
+		return false, err
+	}
+	x.call.prepare(out, body)
+	return policy.TryService(x.client, out, next, attempt)
+}
+
+// reserve runs after the last step, when all budgets are known.
+func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
+	x.unreserve()
+	if x.release, err = x.state.Reserve(r.Context(), x.call.reservation); err != nil {
+		return err
+	}
+	return next.ServeHTTP(w, r)
+}
+
+func (x *exchange) unreserve() {
+	if x.release != nil {
+		x.release()
+		x.release = nil
+	}
+}
+
+// observe notes the model of a request that is about to be proxied, which a step or hook may have changed.
+func (x *exchange) observe(_ gateway.Copier, r *http.Request) (done func()) {
+	if x.final {
+		x.state.Extra().RetryOn = nil
+	}
+	if x.sent = true; r.GetBody != nil {
+		body, err := r.GetBody()
+		if _, own := body.(*bodyReader); err == nil && !own {
+			data, _ := io.ReadAll(body) // it is in memory
+			if name := gjson.GetBytes(data, "model").Str; validModel(name) {
+				x.model = name
+			}
+		}
+	}
+	return func() {}
+}
+
+// report reports the tokens of a request if the provider may charge for them.
+func (x *exchange) report(r *http.Request) {
+	provider := x.provider.end() // nil if none has responded
+	x.client.end()
+	all := cmp.Or(provider, x.client).counts.usage(x.call)
+	switch {
+	case all == nil, provider != nil && provider.reader == nil, all[0].Estimated && x.call.kind == llmapi.Counts:
+		return
+	case provider != nil, !all[0].Estimated: // a module that responds is charged only what it reports
+	case x.client.responded() || r.Context().Err() == nil || !x.sent || !policy.Proxied(r):
+		return
+	case x.Models == nil: // the client has left before any provider has confirmed the name
+		x.model = policy.OtherLabel
+	}
+	all[0].Model = x.model
+	for _, u := range all {
+		x.env.ReportUsage(r, u)
+		policy.Add(r, inputTokens, u.Model, u.Input)
+		policy.Add(r, cachedTokens, u.Model, u.Cached)
+		policy.Add(r, outputTokens, u.Model, u.Output)
+		if user := policy.User(r); user != "" {
+			policy.Add(r, consumerTokens, user, u.Input+u.Output)
+		}
+		if u.Estimated {
+			policy.Count(r, estimates, u.Model)
+		}
+	}
+}

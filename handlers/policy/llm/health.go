@@ -1,0 +1,81 @@
+package llm
+
+import (
+	"sync"
+	"time"
+)
+
+// The same values as for the URLs of a service.
+const (
+	maxFails  = 3
+	firstSkip = time.Second
+	maxSkip   = 30 * time.Second
+)
+
+// target identifies an entry across routes. A canary has its own, because it may change the service.
+type target struct {
+	namespace, service, model string
+	canary                    bool
+}
+
+// health tracks the entries that give no response. The health of their services does not tell: one model can hang while
+// others at the same URL respond.
+type health struct {
+	mu      sync.Mutex
+	entries map[target]failures
+}
+
+// failures are those of an entry since its last response.
+type failures struct {
+	since    time.Time
+	count    int
+	interval time.Duration // between probes; 0 until the entry is skipped
+	until    time.Time
+	probe    *call // the request that is trying the skipped entry, or nil
+}
+
+func (f *failures) due() bool { return f.probe == nil && !time.Now().Before(f.until) }
+
+// available reports whether admits would now be true.
+func (h *health) available(t target) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f := h.entries[t]
+	return f.due()
+}
+
+// admits reports whether a call may try an entry before the others. If so, the caller must call record.
+func (h *health) admits(t target, c *call) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f := h.entries[t]
+	if f.interval > 0 && f.due() {
+		f.probe = c
+		h.entries[t] = f
+	}
+	return f.interval == 0 || f.probe == c
+}
+
+// responded ends the skipping of an entry.
+func (h *health) responded(t target) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.entries[t] = failures{since: time.Now()}
+}
+
+// record ends an attempt. If the entry has responded to others since it began, a failure belongs to the request.
+func (h *health) record(t target, c *call, began time.Time, failed bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f := h.entries[t]
+	if failed && !began.Before(f.since) {
+		if f.count++; f.count == maxFails || f.probe == c {
+			f.interval = min(max(2*f.interval, firstSkip), maxSkip)
+			f.until = time.Now().Add(f.interval)
+		}
+	}
+	if f.probe == c {
+		f.probe = nil
+	}
+	h.entries[t] = f
+}

@@ -1,0 +1,135 @@
+package llm
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+)
+
+// mention is a string in a request body that names a model.
+type mention struct {
+	name       string
+	start, end int
+}
+
+// Bounds of the search for mentions.
+const (
+	maxMentions = 100
+	maxDepth    = 12
+)
+
+// clientData lists the members that hold the client's data or schemas, in which a name selects nothing.
+var clientData = []string{
+	"prompt", "system", "contents", "documents", "metadata", "client_metadata", "headers", "function", "functions",
+	"input_schema", "output_schema", "input_examples", "schema", "json_schema", "guided_json", "format", "properties", "$defs",
+}
+
+// findModels appends the mentions in a value, in their order: the strings of all members that are called model or models,
+// or end so. names says whether the value belongs to such a member. It reports whether the search is complete.
+func (c *call) findModels(value gjson.Result, names bool, depth int) (complete bool) {
+	if names && value.Type == gjson.String {
+		c.mentions = append(c.mentions, mention{strings.Clone(value.Str), value.Index, value.Index + len(value.Raw)})
+	}
+	if complete = depth <= maxDepth && len(c.mentions) <= maxMentions; !complete || value.Type != gjson.JSON {
+		return complete
+	}
+	function := depth > 0 && isFunction(value)
+	value.ForEach(func(key, member gjson.Result) bool {
+		switch name := strings.ToLower(strings.ToUpper(key.Str)); {
+		case value.IsArray():
+			complete = c.findModels(member, names, depth+1)
+		case slices.Contains(clientData, name), function && name == "parameters":
+		case name == "messages", name == "input": // an item can add tools
+			member.ForEach(func(_, item gjson.Result) bool {
+				item.ForEach(func(key, tools gjson.Result) bool {
+					complete = !strings.EqualFold(key.Str, "tools") || c.findModels(tools, false, depth+1)
+					return complete
+				})
+				return complete
+			})
+		default:
+			complete = c.findModels(member, strings.HasSuffix(strings.TrimSuffix(name, "s"), "model"), depth+1)
+		}
+		return complete
+	})
+	return complete
+}
+
+// isFunction reports whether a value defines a function of the client, whose parameters are a schema.
+func isFunction(value gjson.Result) bool {
+	kind, err := members(value, "type")
+	return err == nil && kind[0].Str == "function"
+}
+
+// entries returns the entries that can serve a call: those of its model whose service has
+// all models that the call mentions.
+func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
+	if l.Models == nil {
+		return []Entry{{Model: c.model}}, nil
+	}
+	if c.choosesModel != "" {
+		return nil, invalid("This gateway selects the model by the member model only. Remove %s.", c.choosesModel)
+	}
+	for _, m := range c.mentions {
+		if l.Models[m.name] == nil {
+			return nil, l.unknownModel(m.name)
+		}
+	}
+	for _, entry := range l.Models[c.model] {
+		if !slices.ContainsFunc(c.mentions, func(m mention) bool { return l.resolve(m.name, entry, routeService) == "" }) {
+			all = append(all, entry)
+		}
+	}
+	if all == nil {
+		return nil, invalid("The models of this request belong to different providers. Use models of the same provider as %q.", c.model)
+	}
+	return all, nil
+}
+
+// resolve returns what the service of an entry calls a model, or "" if it does not serve it.
+func (l *LLM) resolve(name string, at Entry, routeService string) string {
+	if l.Models == nil {
+		return name
+	}
+	for _, entry := range l.Models[name] {
+		if cmp.Or(entry.Service, routeService) == cmp.Or(at.Service, routeService) {
+			return entry.Model
+		}
+	}
+	return ""
+}
+
+func (l *LLM) unknownModel(name string) error {
+	return policy.Reject(http.StatusNotFound, "The model %.200q is not available. Use one of: %s.", name, l.names)
+}
+
+// serveModels responds with the list of Models, or with the one that the path names.
+func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
+	type object = map[string]any
+	describe := func(name string) object {
+		if isAnthropic(r) {
+			return object{"id": name, "type": "model", "display_name": name, "created_at": "1970-01-01T00:00:00Z"}
+		}
+		return object{"id": name, "object": "model", "created": 0, "owned_by": "system"}
+	}
+	var body object
+	if _, name, one := strings.Cut(r.URL.Path, "/models/"); !one || endpoint(r) == "models" {
+		var data []object
+		for _, name := range slices.Sorted(maps.Keys(l.Models)) {
+			data = append(data, describe(name))
+		}
+		body = object{"object": "list", "data": data, "has_more": false, "first_id": data[0]["id"], "last_id": data[len(data)-1]["id"]}
+	} else if body = describe(name); l.Models[name] == nil {
+		return l.unknownModel(name)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	return json.NewEncoder(w).Encode(body)
+}

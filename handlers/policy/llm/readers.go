@@ -1,0 +1,118 @@
+package llm
+
+import "github.com/tidwall/gjson"
+
+// readers has one reader for each API. The first of which a response or an event has a mark reads it. The request's path
+// does not decide, because rewrites and hooks can send a request to another API.
+var readers = []struct {
+	marks []string
+	read  func(*counts, gjson.Result)
+}{
+	{[]string{"usage.prompt_tokens", "usage.completion_tokens", "x_groq.usage"}, readChat},
+	{[]string{"response.usage", "usage.input_tokens_details"}, readResponses},
+	{[]string{"message.usage", "usage.input_tokens", "usage.output_tokens"}, readMessages},
+	{[]string{"usage.billed_units", "usage.tokens", "delta.usage", "meta.billed_units"}, readCohere},
+	{[]string{"usage.total_input_tokens", "interaction.usage", "usageMetadata"}, readGemini},
+	{[]string{"prompt_eval_count", "eval_count"}, readOllama},
+	{[]string{"usage.total_tokens"}, readTotal},
+}
+
+// reportMembers are the members of a response that say what it has cost.
+var reportMembers = []string{`"usage"`, `"error"`, `"x_groq"`, `"meta"`, `"usageMetadata"`, `"prompt_eval_count"`, `"eval_count"`}
+
+// first returns the first of some members that is not null.
+func first(object gjson.Result, paths ...string) (value gjson.Result) {
+	for _, path := range paths {
+		if value = object.Get(path); value.Type != gjson.Null {
+			break
+		}
+	}
+	return value
+}
+
+// highest returns the highest count among some members, or 0.
+func highest(object gjson.Result, paths ...string) (n int) {
+	for _, path := range paths {
+		n = max(n, bounded(object.Get(path).Num))
+	}
+	return n
+}
+
+// readChat reads OpenAI's Chat Completions, Completions and embeddings, and the servers that imitate them.
+func readChat(c *counts, doc gjson.Result) {
+	u := first(doc, "usage", "x_groq.usage")
+	input, output, total := highest(u, "prompt_tokens"), highest(u, "completion_tokens"), highest(u, "total_tokens")
+	if input+output+total == 0 { // some servers send zeros until the end, and some never count
+		return
+	}
+	if c.input = max(c.input, input); c.input == 0 {
+		c.input, c.noInput = max(total-output, 0), total == output
+	}
+	c.output, c.final = max(c.output, output, total-c.input), true // xAI and Gemini count reasoning only in the total
+	c.cached = max(c.cached, highest(u, "prompt_tokens_details.cached_tokens",
+		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens")) // Mistral, DeepSeek, Moonshot, proxies of Anthropic
+}
+
+// readResponses reads OpenAI's Responses and images.
+func readResponses(c *counts, doc gjson.Result) {
+	u, status := first(doc, "response.usage", "usage"), doc.Get("response.status").Str
+	c.input, c.cached = highest(u, "input_tokens"), highest(u, "input_tokens_details.cached_tokens")
+	c.output = max(highest(u, "output_tokens"), highest(u, "total_tokens")-c.input)
+	c.final = u.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
+}
+
+// readMessages reads Anthropic's Messages. The counts of message_delta replace those of message_start, and can be lower.
+func readMessages(c *counts, doc gjson.Result) {
+	u := first(doc, "message.usage", "usage")
+	if t := messageTokens(u); t.input > 0 {
+		if first(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null { // unchanged
+			t.input, t.cached = t.input+c.cached+c.cacheWrite, c.cached
+		} else {
+			c.cacheWrite = highest(u, "cache_creation_input_tokens")
+		}
+		c.input, c.cached = t.input, t.cached
+	}
+	c.output = max(highest(u, "output_tokens"), highest(u, "total_tokens")-c.input)
+	c.final = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
+	if iterations := u.Get("iterations"); iterations.IsArray() {
+		c.iterations = nil
+		for _, step := range iterations.Array() {
+			if kind := step.Get("type").Str; kind != "message" && kind != "fallback_message" { // the outer counts have those
+				c.iterations = append(c.iterations, iteration{step.Get("model").Str, messageTokens(step)})
+			}
+		}
+	}
+}
+
+// messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.
+func messageTokens(u gjson.Result) tally {
+	cached := highest(u, "cache_read_input_tokens")
+	return tally{highest(u, "input_tokens") + cached + highest(u, "cache_creation_input_tokens"), cached, highest(u, "output_tokens")}
+}
+
+// readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
+func readCohere(c *counts, doc gjson.Result) {
+	u := first(doc, "usage", "delta.usage", "meta")
+	units := first(u, "tokens", "billed_units")
+	c.tally = tally{highest(units, "input_tokens"), highest(u, "cached_tokens"), highest(units, "output_tokens")}
+	c.final = c.input > 0
+}
+
+// readGemini reads Gemini's Interactions and generateContent. Thoughts are output, and the results of tools are input.
+func readGemini(c *counts, doc gjson.Result) {
+	u := first(doc, "usage", "interaction.usage", "usageMetadata")
+	c.output = highest(u, "total_output_tokens", "candidatesTokenCount") + highest(u, "total_thought_tokens", "thoughtsTokenCount")
+	c.input = max(highest(u, "total_input_tokens", "promptTokenCount"), highest(u, "total_tokens", "totalTokenCount")-c.output)
+	c.cached, c.final = highest(u, "total_cached_tokens", "cachedContentTokenCount"), c.input > 0
+}
+
+// readOllama reads Ollama's own chat, generate and embed.
+func readOllama(c *counts, doc gjson.Result) {
+	c.input, c.output, c.final = highest(doc, "prompt_eval_count"), highest(doc, "eval_count"), true
+}
+
+// readTotal reads embeddings and rerankings that have only a total, such as Voyage's.
+func readTotal(c *counts, doc gjson.Result) {
+	total := doc.Get("usage.total_tokens")
+	c.input, c.final = bounded(total.Num), total.Type == gjson.Number
+}

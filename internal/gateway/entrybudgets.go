@@ -1,0 +1,28 @@
+package gateway
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// entryServices returns the services, other than the route's, that the steps of some resources list in models.
+func (objs *objects) entryServices(route *resource.Route, users []resource.PolicyHolder) (all []*resource.Service) {
+	for _, user := range users {
+		for _, ref := range resource.ServiceUses(user) {
+			if s := objs.services[ref.Target.Name]; s != nil && ref.IsModelEntry() && s.Name != route.Service && !slices.Contains(all, s) {
+				all = append(all, s)
+			}
+		}
+	}
+	return all
+}
+
+// entriesChanged reports whether the steps of a service in models have changed. c may be nil.
+func (c *Chain) entriesChanged(objs *objects) bool {
+	return c != nil && slices.ContainsFunc(c.entries, func(before *resource.Service) bool {
+		now := objs.services[before.Name]
+		return now == nil || !bytes.Equal(now.Use, before.Use)
+	})
+}

@@ -1,0 +1,121 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/llmtest"
+)
+
+// TestLLMIsolation: clients see nothing that the provider has stored, and the provider none of their credentials.
+func TestLLMIsolation(t *testing.T) {
+	t.Parallel()
+	g := startLLM(t)
+	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "echo ", r.URL, r.Header) }))
+	t.Cleanup(echo.Close)
+	g.service("main", fields{"credential": fields{"secret": "main", "header": "Api-Key"}}, echo.URL)
+	send := func(line string, header ...string) string {
+		method, path, _ := strings.Cut(line, " ")
+		r := g.call(path, "fast", false, "")
+		if r.Method = method; method != http.MethodPost {
+			r.Body = nil
+		}
+		for i := 0; i < len(header); i += 2 {
+			r.Header.Set(header[i], header[i+1])
+		}
+		return g.do(r).String()
+	}
+	route := llmRoute()
+	route["use"] = []fields{models(fields{}), with("key-auth", fields{"forward": true}), with("caddy", "request_header +Cookie own=1")}
+	g.put("route", "llm", route)
+	g.put("route", "short", fields{"paths": []string{"/ask"}, "rewrite": chatPath, "service": "main", "use": route["use"]})
+	for _, line := range []string{"GET " + chatPath, "GET /ask", "GET /v1/chat/Completion%73;a/", "GET " + chatPath + "/1/messages", "DELETE /v1/responses/1"} {
+		g.wantText(line, send(line), " 403 ", "allow_stored")
+	}
+	for _, line := range []string{"POST /ask", "GET /v1/files"} {
+		got := send(line, "Cookie", "session=key-of-a-page", "Authorization", "Basic key-of-a-site")
+		if g.wantText(line, got, "main-key", "own=1"); strings.Contains(got, "key-of-") {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+	g.wantText("the models", send("GET /v1/models"), `"data":[{"created":0,"id":"fast","object":"model","owned_by":"system"}]`)
+	g.wantText("one model", send("GET /v1/models/fast", "Anthropic-Version", "1"), `"display_name":"fast"`)
+	g.wantText("another model", send("GET /v1/models/slow"), " 404 ")
+	g.wantText("the models without a key", send("GET /v1/models", "X-Api-Key", ""), " 401 ")
+	g.put("route", "llm", llmRoute(with("llm", fields{"allow_stored": true})))
+	g.wantText("with allow_stored", send("DELETE /v1/responses/1"), "echo ")
+
+	const use = `use:=[{"key-auth": {}}, {"llm": {"models": {"a": [{}, {"service": "main"}]}}}]`
+	g.wantText("a wide route", g.cli("route", "create", "wide", "paths=/wide/*", "service=main", use), "/wide/* lets through", "service main: set retryOn")
+	if got := g.cli("route", "create", "narrow", "paths=/narrow/messages", "service=spare", use); strings.Contains(got, "lets through") || strings.Contains(got, "retryOn") {
+		t.Error(got)
+	}
+}
+
+// TestLLMServiceBudgets: the budget of a service limits and counts what that service serves, wherever llm is listed.
+func TestLLMServiceBudgets(t *testing.T) {
+	t.Parallel()
+	g := startLLM(t)
+	llm := with("llm", fields{"models": fields{"paid": []fields{{}}, "free": []fields{{"service": "spare"}}}})
+	expect := func(model string, statuses ...int) {
+		t.Helper()
+		for _, status := range statuses {
+			if got := g.do(g.call(chatPath, model, false, "")); got.Status != status {
+				t.Fatalf("%s: want %d in %s", model, status, got)
+			}
+		}
+	}
+	limit := func(window string) fields {
+		return with("rate-limit", fields{"limit": 500, "window": window, "count": "tokens"})
+	}
+	g.put("route", "llm", llmRoute(llm))
+	g.service("main", fields{"credential": fields{"secret": "main"}, "use": []fields{limit("1h"), llm}}, g.main.URL)
+	expect("free", 200, 200)
+	expect("paid", 200, 429)
+	expect("free", 200)
+	g.put("route", "llm", llmRoute())
+	expect("paid", 429)
+	expect("free", 200)
+	g.service("spare", fields{"credential": fields{"secret": "spare"}, "use": []fields{limit("2h")}}, g.spare.URL)
+	expect("free", 200, 429)
+}
+
+// TestUsageReport: the report has every consumer, and the models that the provider was asked for.
+func TestUsageReport(t *testing.T) {
+	t.Parallel()
+	g := startLLM(t)
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"advisor_message","model":"wise","input_tokens":10,"output_tokens":20}]}}`)
+	}))
+	t.Cleanup(provider.Close)
+	g.service("main", nil, provider.URL)
+	g.module("swap", `export const requestModifier = (ctx) => ctx.request().writeJson({ ...ctx.request().readJson(), model: "=1,2" });`)
+	g.put("route", "llm", llmRoute(budget(1000), budget(2000), with("llm", fields{}), fields{"module": "swap"}))
+	call := g.call("/v1/messages", "", false, "")
+	call.Body = strings.NewReader(`{"model":"m","tools":[{"model":"wise"}]}`)
+	g.do(call)
+	var puts []string
+	for i := range 1000 { // with ada, more than a page
+		puts = append(puts, fmt.Sprintf(`{"kind": "consumer", "put": {"name": "c%d"}}`, i))
+	}
+	g.apply(`{"operations": [` + strings.Join(puts, ",") + `]}`)
+	g.put("route", "llm", llmRoute(budget(1000), with("llm", fields{})))
+	g.awaitUsage("ada", map[string]llmtest.Tokens{"=1,2": {Input: 1, Output: 2}, "wise": {Input: 10, Output: 20}})
+	g.put("route", "llm", llmRoute(budget(1000), budget(2000), with("llm", fields{})))
+
+	g.wantText("CSV", g.cli("usage", "-o", "csv"), "consumer,plan,quota,model,", "\nada,,budget,,month,", ",tokens,2000,33,,,\n", `ada,,,"'=1,2",month,`, ",30,10,0,20\n")
+	g.wantText("the table", g.cli("usage", "-o", "table"), "CONSUMER", " =1,2 ", "\nc999 ")
+	for period, want := range map[string][2]int{"current": {1003, 33}, "previous": {1001, 0}} {
+		var rows []usageRow
+		if out := g.cli("usage", "--period", period); json.Unmarshal([]byte(out), &rows) != nil || len(rows) != want[0] || rows[0].Used != want[1] {
+			t.Errorf("%s: %d rows: %.500s", period, len(rows), out)
+		}
+	}
+	g.wantText("another period", g.cli("usage", "--period", "may"), "period must be current or previous")
+	g.wantText("another namespace", g.cli("usage", "-n", "nowhere"), "not found")
+}
