@@ -289,6 +289,8 @@ declare namespace DGate {
 			audience?: string | string[];
 			/** URL of the protected API, such as `https://api.example.com/mcp`, for OAuth discovery (RFC 9728). The policy serves the metadata at `/.well-known/oauth-protected-resource/mcp`, which the route must match, and names it in `WWW-Authenticate`. */
 			resource?: string;
+			/** Scopes that clients should request for resource, such as `api://shop/tools` with Microsoft Entra ID. They are only advertised; claims says what a token needs. Default: the required `scope` or `scp`. */
+			scopes?: string | string[];
 			/** URL of the JSON Web Key Set. It is cached for ten minutes. A token with an unknown key triggers a refresh, at most every ten seconds. */
 			jwks?: string;
 			/** The public key or its certificate, in PEM. On a site, `{file./etc/jwt.pem}` reads it from a file. */
@@ -331,6 +333,10 @@ declare namespace DGate {
 			models?: { [name: string]: Record<string, string>[] };
 			/** The largest request body. Default: 32 MiB. */
 			max_body?: string | number;
+			/** Whether providers accept `stream_options`, with which streams of Chat Completions report their usage. With false, it is removed from requests. An entry of models can override it. Default: true. */
+			stream_options?: boolean;
+			/** Lets clients list, read and delete the completions and responses that the provider has stored, also those of other clients. Default: such requests get 403. */
+			allow_stored?: boolean;
 		};
 		/** Sends a copy of each completed request to another server, and ignores the response. The copy has all request headers and `X-DGate-Mirror: true`; requests with that header are not mirrored again. */
 		"mirror": {
