@@ -156,8 +156,8 @@ func promoteCandidate(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if stopped := c.reportOf(rec).Stopped; stopped != "" {
-		return nil, resource.Errorf(resource.Conflict, "the candidate was aborted: %s", stopped)
+	if report := c.reportOf(rec); report.Pending {
+		return nil, resource.Errorf(resource.Conflict, "the candidate was aborted: %s", report.Reason)
 	}
 	changes, results, err := c.app.Writer().Promote(c.r.Context(), rec.ID)
 	c.warn(results.Warnings)

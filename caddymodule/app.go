@@ -221,7 +221,7 @@ func (a *App) storeKey() (node.Key, error) {
 // settings returns the node settings for this configuration.
 func (a *App) settings() node.Settings {
 	s := node.Settings{
-		Logger: a.logger, KEKs: a.keks, Certificates: a.Certificates, Cluster: a.cluster, Purge: a.policies.Purge,
+		Logger: a.logger, KEKs: a.keks, Certificates: a.Certificates, Cluster: a.cluster, Purge: a.policies.Purge, Files: a.currentFiles,
 		Gateway: gateway.Options{
 			Limits: a.Limits.js(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Precompile: true, Resolvers: a.Resolvers,
 			AllowedDomains: a.allowed, NoDefault: a.DefaultNamespace() == "", Proxies: a.proxy, Scripted: a.proxy.Scripted(), Policies: a.policies,

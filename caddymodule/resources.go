@@ -167,10 +167,7 @@ func (a *App) lastRestore() string {
 
 // load passes the resource files to the store, and logs what it leaves out.
 func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
-	listed := make([]change.Listed, len(a.objects))
-	for i, res := range a.objects {
-		listed[i] = change.Listed{Object: res.Object, File: res.Place[:max(strings.LastIndexByte(res.Place, ':'), 0)]}
-	}
+	listed := listedOf(a.objects)
 	loaded, err := a.Writer().Load(state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, listed, mode)
 	if !resource.Passes(err) {
 		a.logSkipped(loaded.Skipped)
@@ -180,6 +177,20 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	}
 	a.warn(loaded.Warnings)
 	return loaded.Recorded, nil
+}
+
+func listedOf(resources manifest.Resources) []change.Listed {
+	listed := make([]change.Listed, len(resources))
+	for i, res := range resources {
+		listed[i] = change.Listed{Object: res.Object, File: res.Place[:max(strings.LastIndexByte(res.Place, ':'), 0)]}
+	}
+	return listed
+}
+
+// currentFiles reads the resource files again, without loading them.
+func (a *App) currentFiles() (node string, listed []change.Listed, err error) {
+	resources, err := a.readResources()
+	return a.node.Store.Status().ID, listedOf(resources), err
 }
 
 // logSkipped logs one warning for each file with resources that differ from the stored ones.

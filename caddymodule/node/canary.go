@@ -33,9 +33,9 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 		t.Tally.Stop(reason) // first, because storing the abort needs a leader
 		t.Overlay.End()
 		p.abort(ctx, rec, reason, false)
-	case !n.Store.Leads():
 	case t.Outdated:
 		p.abort(ctx, rec, t.Problem.Error(), true)
+	case !n.Store.Leads():
 	case report.State == candidate.Running && rec.Schedule != nil && !now.Before(rec.Schedule.Due) && report.Waiting == "":
 		warnings, err := n.Writer().Advance(ctx, rec)
 		if len(warnings) > 0 {

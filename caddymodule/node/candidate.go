@@ -99,6 +99,7 @@ func (n *Node) report(t *gateway.Candidate) *candidate.Report {
 	slices.Sort(r.Nodes)
 	r.Counts = candidate.Sum(all...)
 	r.Conclude(rec, now)
+	r.Pending = rec.Mode == candidate.Canary && rec.Aborted == "" && r.State != candidate.Running
 	return r
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
 	"github.com/dgate-io/caddy-dgate/internal/backup"
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/keyring"
@@ -31,6 +32,8 @@ type Settings struct {
 	// LookupEnv reads the environment for scripts. Default: [os.LookupEnv].
 	LookupEnv func(name string) (value string, ok bool)
 	Gateway   gateway.Options
+	// Files is [change.Writer.Files].
+	Files func() (node string, listed []change.Listed, err error)
 	// Purge applies a cache purge from another node. A nil argument purges all responses.
 	Purge func(what []byte)
 	// KEKs are the configured key-encryption keys.

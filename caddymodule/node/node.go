@@ -145,7 +145,7 @@ func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 
 // Writer returns a writer for changing resources.
 func (n *Node) Writer() *change.Writer {
-	return &change.Writer{Store: n.measured(), Code: check.Changes{Gateway: n.Gateway}, Sealer: n.Keys, Needs: handlers.SecretNeeds}
+	return &change.Writer{Store: n.measured(), Code: check.Changes{Gateway: n.Gateway}, Sealer: n.Keys, Needs: handlers.SecretNeeds, Files: n.settings.Load().Files}
 }
 
 // measured returns the store, instrumented with metrics for writes.

@@ -32,6 +32,9 @@ type attempt struct {
 	counts  bool // whether that is because of a document that counts
 	flawed  bool // whether something is wrong whatever is stored
 	agreed  bool // whether the leader was asked
+
+	promotes bool // whether the changes are those of a candidate
+	own      ownEdits
 }
 
 func (w *Writer) attempt(changes []Change) *attempt {
@@ -118,11 +121,19 @@ func (a *attempt) run(ctx context.Context) (Results, error) {
 	if err != nil {
 		return Results{}, err
 	}
+	return a.store(ctx, warnings)
+}
+
+// store encrypts and proposes changes that have passed [attempt.look].
+func (a *attempt) store(ctx context.Context, warnings []string) (Results, error) {
 	// Last of all, so that nothing is encrypted for a change that is refused.
 	if err := a.fillSecrets(a.writer.sealed(ctx)); err != nil {
 		return Results{}, err
 	}
 	if err := a.found.err(); err != nil {
+		return Results{}, err
+	}
+	if err := a.recordOwnEdits(ctx); err != nil {
 		return Results{}, err
 	}
 	return a.propose(ctx, warnings)

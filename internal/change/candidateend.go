@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
@@ -26,37 +27,72 @@ func (w *Writer) Promote(ctx context.Context, id string) ([]Change, Results, err
 	return w.promote(ctx, db, c)
 }
 
-func (w *Writer) promote(ctx context.Context, db *state.DB, c *Candidate) ([]Change, Results, error) {
-	a := w.attempt(nil)
-	a.db = db
-	if err := a.adopt(c); err != nil {
-		return nil, Results{}, err
+// promote checks and stores the changes as [Writer.Apply] does. The code conflict means that they no longer fit.
+func (w *Writer) promote(ctx context.Context, db *state.DB, c *Candidate) (changes []Change, results Results, err error) {
+	var stored attempt
+	if err := stored.adopt(c); err != nil {
+		return nil, results, err
 	}
-	if err := allowed(ctx, a.changes); err != nil {
-		return nil, Results{}, err
-	}
-	warnings, err := a.compile(ctx)
-	if err != nil {
-		return nil, Results{}, changed(err)
-	}
-	files, err := a.fileWarnings(ctx)
-	if err != nil {
-		return nil, Results{}, err
+	for _, op := range stored.ops {
+		one := Change{Key: op.Key, If: op.If}
+		if !op.Delete {
+			if one, err = w.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If); err != nil {
+				return nil, results, changed(err)
+			}
+		}
+		one.Increment = op.Increment
+		changes = append(changes, one)
 	}
 	later, err := laterChanges(db, c.Record)
 	if err != nil {
-		return nil, Results{}, err
+		return nil, results, err
 	}
-	warnings = slices.Concat(warnings, files, later)
-	if err := CheckStrict(ctx, warnings); err != nil {
-		return nil, Results{}, err
-	}
-	results, err := a.propose(withEvent(ctx, db, c.Record, candidate.Promoted, "after "+shareOf(c.Record)), warnings)
-	switch resource.CodeOf(err) {
-	case resource.PreconditionFailed, resource.Conflict, resource.NotFound, resource.ValidationFailed, resource.InUse:
+	var strict error
+	err = w.attempts(ctx, changes, func(a *attempt) error {
+		a.promotes = true
+		warnings, err := a.look(context.WithValue(ctx, strictKey{}, nil))
+		if err != nil {
+			return err
+		}
+		warnings = append(warnings, later...)
+		if strict = CheckStrict(ctx, warnings); strict != nil {
+			return strict
+		}
+		released, err := a.withhold(ctx, nil)
+		if err != nil {
+			return err
+		}
+		a.beside = slices.Concat(stored.beside, released)
+		results, err = a.store(withEvent(ctx, db, c.Record, candidate.Promoted, "after "+shareOf(c.Record)), warnings)
+		return err
+	})
+	if strict == nil && slices.Contains(ofState, resource.CodeOf(err)) {
 		err = changed(err)
 	}
-	return a.changes, results, err
+	return stored.changes, results, err
+}
+
+// checkAuthor fails with the code conflict if a stored token has started a canary, and could not start it now.
+func checkAuthor(db *state.DB, c *Candidate) error {
+	name, ok := strings.CutPrefix(c.Author, "token/")
+	if !ok {
+		return nil
+	}
+	token, _, err := state.Load[*resource.Token](db, resource.Key{Kind: "token", Name: name})
+	if err != nil {
+		return err
+	}
+	if token == nil || token.ExpiresAt.Passed(time.Now()) {
+		return resource.Errorf(resource.Conflict, "token %s, which started it, was deleted or has expired", name)
+	}
+	changes := func(kind string) bool {
+		return slices.ContainsFunc(c.Changes, func(one candidate.Change) bool { return one.Kind == kind })
+	}
+	reaches := slices.Contains(token.Namespaces, resource.Everywhere) || slices.Contains(token.Namespaces, c.Namespace) && !changes("namespace")
+	if token.Role == resource.RoleAdmin || token.Role == resource.RoleWrite && reaches && !changes("token") {
+		return nil
+	}
+	return resource.Errorf(resource.Conflict, "token %s, which started it, may no longer make its changes", name)
 }
 
 // laterChanges warns that the verdict of a rehearsal is about resources that have been edited since it began.
@@ -140,14 +176,20 @@ func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) (warnings 
 		return nil, err
 	}
 	ctx = state.WithOrigin(ctx, state.Origin{Author: c.Author, Source: sourceCanary})
+	if c.Strict {
+		ctx = Strict(ctx)
+	}
 	share, more := c.Schedule.After(c.Share)
-	if !more {
-		_, results, err := w.promote(ctx, db, c)
-		if resource.CodeOf(err) == resource.Conflict {
-			if now, _ := candidateByID(db, c.ID); now != nil && now.Version == c.Version {
-				_, _ = w.abort(ctx, db, now, err.Error(), true) // if that fails, the next attempt ends here again
-			}
+	var results Results
+	if err = checkAuthor(db, c); err == nil && !more {
+		_, results, err = w.promote(ctx, db, c)
+	}
+	if slices.Contains(ofState, resource.CodeOf(err)) {
+		if now, _ := candidateByID(db, c.ID); now != nil && now.Version == c.Version {
+			_, _ = w.abort(ctx, db, now, err.Error(), true) // if that fails, the next attempt ends here again
 		}
+	}
+	if err != nil || !more {
 		return results.Warnings, err
 	}
 	c.Share, c.Schedule.Due = share, time.Now().Add(c.Schedule.Step).UTC()

@@ -57,9 +57,17 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 	if err := CheckStrict(ctx, unwritable); err != nil {
 		return Results{}, err
 	}
+	c.Strict = ctx.Value(strictKey{}) != nil
 	ops, action, err := a.place(c, others)
 	if err != nil {
 		return Results{}, err
+	}
+	records, err := a.withhold(ctx, c)
+	if err != nil {
+		return Results{}, err
+	}
+	if ops = append(ops, records...); c.Mode == candidate.Rehearsal && len(a.own.edits) > 0 {
+		warnings = append(warnings, "Caddy loads these files itself, so its next start or reload applies them, whatever the verdict")
 	}
 	a.agreed, a.kept = true, true // try again if another candidate has changed meanwhile
 	index, err := a.writer.commit(withEvent(ctx, a.db, c, action, shareOf(c)), ops...)

@@ -19,6 +19,7 @@ import (
 const (
 	listings = "resource" // a listing for each resource that a file has ever listed
 	loaders  = "node"     // for each node, by listing name, the serial of the edition that it loaded last
+	withheld = "canary"   // for each resource, a listing of the editions in canaries that were not promoted
 )
 
 // listing records the editions of one resource that resource files have had.
@@ -37,6 +38,8 @@ type edition struct {
 	Digest string `json:"digest,omitempty"`
 	// Secrets is the digest of those values. It is encrypted like them, so that guesses cannot be tested against it.
 	Secrets string `json:"secrets,omitempty"`
+	// Canary is the ID of the last canary that had a withheld edition.
+	Canary string `json:"canary,omitempty"`
 }
 
 func listingKey(of resource.Key) resource.Key {
@@ -122,28 +125,35 @@ func (a *attempt) stored(obj resource.Object) (version uint64, same bool, err er
 // maxNamed is how many resources a warning about a file names.
 const maxNamed = 5
 
-// fileWarnings returns a warning for each resource file whose resources an admin request changes or deletes.
+func someNames(names []string) string {
+	if more := len(names) - maxNamed; more > 0 {
+		names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}
+
+// fileWarnings returns a warning for each resource file whose resources an admin request changes or deletes,
+// unless the file has been edited in the same way.
 func (a *attempt) fileWarnings(ctx context.Context) (warnings []string, err error) {
-	if ctx.Value(guardKey{}) == nil || !a.found.none() {
+	if ctx.Value(guardKey{}) == nil && !a.promotes || !a.found.none() {
 		return nil, nil
 	}
-	byFile := map[string][]string{}
+	byFile, read := map[string][]string{}, false
 	for _, c := range a.changes {
 		file, err := a.contradictedFile(c)
 		if err != nil {
 			return nil, err
 		}
-		if file != "" {
+		if file != "" && !read {
+			a.own, read = a.readOwnEdits(ctx), true
+		}
+		if _, edited := a.own.edits[c.Target()]; file != "" && !edited {
 			byFile[file] = append(byFile[file], c.Target().String())
 		}
 	}
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
-		names := byFile[file]
-		if more := len(names) - maxNamed; more > 0 {
-			names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
-		}
 		warnings = append(warnings, fmt.Sprintf("the resource file %s defines %s; change the file too, or a later reload of Caddy can undo this change",
-			file, strings.Join(names, ", ")))
+			file, someNames(byFile[file])))
 	}
 	return warnings, nil
 }

@@ -116,6 +116,7 @@ func (w *Writer) load(ctx context.Context, node string, listed []Listed, mode Lo
 		}
 	}
 	if len(changes)+len(records) == 0 {
+		loaded.Warnings = revived
 		return loaded, nil
 	}
 	err := w.attempts(ctx, changes, func(a *attempt) error {

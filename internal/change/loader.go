@@ -32,15 +32,16 @@ type loader struct {
 	before, after map[string]uint64
 	items         []item
 	records       []state.Op
-	revived       []string // warnings about deleted credentials that are applied again
+	revived       []string // warnings about deleted credentials that are applied again, and about withheld resources
 }
 
 // item is the decision about one resource.
 type item struct {
 	Listed
-	version uint64 // of the stored resource
-	same    bool   // whether that equals the listed one
-	apply   bool
+	version  uint64 // of the stored resource
+	same     bool   // whether that equals the listed one
+	apply    bool
+	withheld bool // see [loader.markWithheld]
 }
 
 func loaderKey(node string) resource.Key {
@@ -63,17 +64,30 @@ func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
 		if it.version, it.same, err = l.stored(one.Object); err != nil {
 			return err
 		}
-		err := l.update(listingKey(one.Object.Key()), func(list *listing, name string) (err error) {
+		l.items = append(l.items, it)
+	}
+	if err := l.markWithheld(ctx); err != nil {
+		return err
+	}
+	for i := range l.items {
+		it := &l.items[i]
+		key := it.Object.Key()
+		if it.withheld {
+			if serial, ok := l.before[listingKey(key).Name]; ok {
+				l.after[listingKey(key).Name] = serial
+			}
+			continue
+		}
+		err := l.update(listingKey(key), func(list *listing, name string) (err error) {
 			deleted := it.version == 0 && list.latest().Digest != ""
-			if it.apply, err = l.decide(ctx, it, list, name); it.apply && deleted && resource.MustKind(one.Object.Key().Kind).Credential {
-				l.revived = append(l.revived, one.Object.Key().String()+" was deleted, and is created again because its entry in "+one.File+" has changed")
+			if it.apply, err = l.decide(ctx, *it, list, name); it.apply && deleted && resource.MustKind(key.Kind).Credential {
+				l.revived = append(l.revived, key.String()+" was deleted, and is created again because its entry in "+it.File+" has changed")
 			}
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		l.items = append(l.items, it)
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.before)) {
 		if _, listed := l.after[name]; !listed {
@@ -249,7 +263,7 @@ func (l *loader) split() (changes []Change, skipped []Listed) {
 			changes = append(changes, Change{Object: it.Object})
 		case it.same:
 			changes = append(changes, Change{Object: it.Object, If: state.IfVersion(it.version)})
-		default:
+		case !it.withheld:
 			skipped = append(skipped, it.Listed)
 		}
 	}

@@ -38,7 +38,7 @@ func (w *Writer) Preview(ctx context.Context, changes ...Change) (Plan, error) {
 	if err := p.invalid.err(); err != nil {
 		return Plan{}, err
 	}
-	keyless := Writer{Store: w.Store, Code: w.Code, Needs: w.Needs} // without a Sealer, nothing can be decrypted
+	keyless := Writer{Store: w.Store, Code: w.Code, Needs: w.Needs, Files: w.Files} // without a Sealer, nothing can be decrypted
 	if w.Code != nil && len(p.newCode) > 0 {
 		keyless.Code = storedCodeOnly{w.Code, p.newCode}
 	}

@@ -70,6 +70,8 @@ type Writer struct {
 	Sealer Sealer
 	// Needs says what a secret must have for the policy that names it, if it lacks that. It may be nil.
 	Needs func(step resource.Step, secret string) string
+	// Files reads the resource files of this node as they are now. It may be nil.
+	Files func() (node string, listed []Listed, err error)
 }
 
 // Result is what became of one change.

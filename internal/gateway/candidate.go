@@ -19,7 +19,7 @@ type Candidate struct {
 	Record *candidate.Record
 	// Problem is why it has no table, or nil.
 	Problem error
-	// Outdated reports whether the problem is that its resources have changed, which is permanent.
+	// Outdated reports whether it has a problem. That is permanent.
 	Outdated bool
 	// Tally counts its requests, and survives the replacement of tables.
 	Tally *candidate.Tally

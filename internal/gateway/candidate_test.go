@@ -91,3 +91,25 @@ func TestTrialEnds(t *testing.T) {
 		<-changed
 	}
 }
+
+// A candidate that has lost a resource does not resume when that comes back.
+func TestBrokenCandidateStaysBroken(t *testing.T) {
+	g, w := following(t, 1)
+	service, route := &resource.Service{Name: "new", Namespace: "default", URLs: []string{"http://a"}}, aRoute("r0", "/r0")
+	route.Object.(*resource.Route).Service = service.Name
+	if _, err := w.Apply(t.Context(), change.Change{Object: service}); err != nil {
+		t.Fatal(err)
+	}
+	c := &candidate.Record{Mode: candidate.Canary}
+	if _, err := w.Try(t.Context(), c, route); err != nil {
+		t.Fatal(err)
+	}
+	for _, one := range []change.Change{{Key: service.Key()}, {Object: service}} {
+		if _, err := w.Apply(t.Context(), one); err != nil {
+			t.Fatal(err)
+		}
+		if got := g.Table().Candidate(c.ID); got.Runs() || !got.Outdated {
+			t.Errorf("after %+v: %+v", one, got)
+		}
+	}
+}

@@ -32,7 +32,7 @@ type storedCandidate struct {
 	ops     []state.Op
 	overlay *change.Overlay
 	tally   *candidate.Tally
-	stale   error // set once a resource that it replaces has changed
+	stale   error // set once a resource that it replaces has changed, or it has failed to compile
 }
 
 // readCandidates reads the stored candidates. One that is unreadable must not block other changes.
@@ -140,11 +140,12 @@ func (b *builder) candidate(c *storedCandidate, next *Table, running map[string]
 		return t
 	}
 	if t.Problem == nil && (running[""] != nil || c.record.Namespace == "" && len(running) > 0) { // they began at the same time
-		t.Problem, t.Outdated = errors.New("another candidate covers the same requests"), true
+		t.Problem = errors.New("another candidate covers the same requests")
 	}
 	if t.Problem == nil {
 		t.table, t.Problem = b.overlay(c, next)
 	}
+	c.stale, t.Outdated = t.Problem, t.Problem != nil // it must not resume after it was reported as broken
 	if before := b.table.Candidate(c.record.ID); t.Problem != nil && (before == nil || before.Problem == nil) {
 		b.gateway.options.Load().Logger.Warn("ignoring the candidate: it conflicts with the current resources", zap.Error(t.Problem))
 	}

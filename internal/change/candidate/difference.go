@@ -7,6 +7,15 @@ import (
 	"strings"
 )
 
+// The impacts of a difference.
+const (
+	// ImpactResponse means that the client gets another response, or that other data is stored.
+	ImpactResponse = "response"
+	// ImpactUpstream means that only the upstream request or a setting differs. The client gets the same response if the
+	// upstream sends the same one.
+	ImpactUpstream = "upstream"
+)
+
 // Difference is how a request would be answered in another way. Equal ones are counted together.
 type Difference struct {
 	// Namespace and Route are where the request goes now; NewRoute is its route by the candidate. "" is none.
@@ -25,6 +34,10 @@ type Difference struct {
 	Error string `json:"error,omitempty"`
 	// Parts are what else differs, such as "request header X-User, response body".
 	Parts string `json:"parts,omitempty"`
+	// Impact is [ImpactResponse] or [ImpactUpstream]. [Sum] takes "" for the former.
+	Impact string `json:"impact,omitempty"`
+	// Unknown says why the responses could not be compared, for [ImpactUpstream].
+	Unknown string `json:"unknown,omitempty"`
 }
 
 // String is the difference in words.
@@ -49,6 +62,9 @@ func (d Difference) String() string {
 	}
 	if d.Parts != "" {
 		what = append(what, "differs in "+d.Parts)
+	}
+	if d.Unknown != "" {
+		what = append(what, "response not compared: "+d.Unknown)
 	}
 	return strings.Join(what, ", ")
 }

@@ -38,6 +38,8 @@ type Record struct {
 	MaxUndecided float64 `json:"maxUndecided,omitempty"`
 	// Author has made it, if that is known.
 	Author string `json:"author,omitempty"`
+	// Strict is set if a warning prevents its automatic promotion.
+	Strict bool `json:"strict,omitempty"`
 	// Began is when.
 	Began time.Time `json:"began"`
 	// Ends is when nodes stop to try it; the zero time is never.

@@ -62,6 +62,10 @@ type Report struct {
 	// Verdict is that of a rehearsal, so far. Reasons explain [Inconclusive].
 	Verdict string   `json:"verdict,omitempty"`
 	Reasons []string `json:"reasons,omitempty"`
+	// Impact is the worst one of the findings. With [ImpactUpstream], Reasons say why responses may change all the same.
+	Impact string `json:"impact,omitempty"`
+	// Pending is set while a node has stopped a canary, but the abort is not stored, and so not final.
+	Pending bool `json:"pending,omitempty"`
 	// Untested are the changes that no decided request of a rehearsal has exercised.
 	Untested []Change `json:"untested,omitempty"`
 	// Nodes have told what they have seen; Missing have not, or not until the end.
@@ -116,9 +120,11 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 			r.Untested = append(r.Untested, c)
 		}
 	}
-	if r.Counts.Changed > 0 {
-		r.Verdict = Changed
-	} else if r.Reasons = r.reasons(rec); len(r.Reasons) > 0 {
+	if r.Counts.Changed > r.ChangedUpstream {
+		r.Verdict, r.Impact = Changed, ImpactResponse
+	} else if r.Reasons = r.reasons(rec); r.Counts.Changed > 0 {
+		r.Verdict, r.Impact = Changed, ImpactUpstream
+	} else if len(r.Reasons) > 0 {
 		r.Verdict = Inconclusive
 	} else {
 		r.Verdict = Unchanged
@@ -127,7 +133,7 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 
 // reasons lists why a rehearsal without findings does not show that nothing would change.
 func (r *Report) reasons(rec *Record) (all []string) {
-	open := r.Skipped
+	open := r.Skipped + r.Unverified
 	for _, n := range r.Undecided {
 		open += n
 	}

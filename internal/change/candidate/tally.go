@@ -32,6 +32,9 @@ type Counts struct {
 	Decided uint64 `json:"decided"`
 	// Changed would be answered in another way.
 	Changed uint64 `json:"changed"`
+	// ChangedUpstream are those of them with [ImpactUpstream]. Unverified are those of these whose response is unknown.
+	ChangedUpstream uint64 `json:"changedUpstream,omitempty"`
+	Unverified      uint64 `json:"unverified,omitempty"`
 	// Skipped were too many to be decided.
 	Skipped uint64 `json:"skipped"`
 	// Undecided are those that cannot be decided without an effect, by the reason.
@@ -79,6 +82,8 @@ type Tally struct {
 	undecided map[string]uint64
 	findings  map[Difference]*Finding
 	exercised map[int]bool
+
+	changedUpstream, unverified uint64
 }
 
 // NewTally makes one.
@@ -151,9 +156,17 @@ func (t *Tally) Differs(d Difference, e Example) {
 	defer t.mu.Unlock()
 	t.decided++
 	t.changed++
+	limit := maxFindings
+	if d.Impact == ImpactUpstream {
+		t.changedUpstream++
+		limit /= 2 // leave room for those that matter more
+	}
+	if d.Unknown != "" {
+		t.unverified++
+	}
 	f := t.findings[d]
 	if f == nil {
-		if len(t.findings) >= maxFindings {
+		if len(t.findings) >= limit {
 			return
 		}
 		f = &Finding{Difference: d, Text: d.String()}
@@ -186,6 +199,7 @@ func (t *Tally) Counts() Counts {
 	defer t.mu.Unlock()
 	c.Exercised = slices.Collect(maps.Keys(t.exercised))
 	c.Decided, c.Changed, c.Undecided = t.decided+t.untouched.Load(), t.changed, maps.Clone(t.undecided)
+	c.ChangedUpstream, c.Unverified = t.changedUpstream, t.unverified
 	for _, f := range t.findings {
 		one := *f
 		one.Examples = slices.Clone(f.Examples)
@@ -203,6 +217,8 @@ func Sum(all ...Counts) Counts {
 		sum.Touched += c.Touched
 		sum.Decided += c.Decided
 		sum.Changed += c.Changed
+		sum.ChangedUpstream += c.ChangedUpstream
+		sum.Unverified += c.Unverified
 		sum.Skipped += c.Skipped
 		sum.Live.add(c.Live)
 		sum.Canary.add(c.Canary)
@@ -214,6 +230,7 @@ func Sum(all ...Counts) Counts {
 			sum.Undecided[why] += n
 		}
 		for _, f := range c.Findings {
+			f.Impact = cmp.Or(f.Impact, ImpactResponse)
 			i, known := at[f.Difference]
 			if !known {
 				at[f.Difference] = len(sum.Findings)

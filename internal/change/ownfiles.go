@@ -1,0 +1,82 @@
+package change
+
+import (
+	"context"
+	"maps"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// ownEdits are the changes that this node's resource files have too, although it has not loaded them yet.
+type ownEdits struct {
+	node   string
+	listed int                     // how many resources the files have
+	edits  map[resource.Key]Listed // the zero value for a resource that is deleted and no longer listed
+}
+
+// readOwnEdits compares the changes with the files as they are now. Files that cannot be read agree with nothing.
+func (a *attempt) readOwnEdits(ctx context.Context) (own ownEdits) {
+	if a.writer.Files == nil || !a.promotes && state.OriginOf(ctx).Source != "file" {
+		return own
+	}
+	node, listed, err := a.writer.Files()
+	var loaded map[string]uint64
+	if err == nil {
+		_, err = readJSON(a.db, loaderKey(node), &loaded)
+	}
+	if err != nil {
+		return own
+	}
+	byKey := make(map[resource.Key]Listed, len(listed))
+	for _, one := range listed {
+		byKey[one.Object.Key()] = one
+	}
+	own = ownEdits{node, len(listed), map[resource.Key]Listed{}}
+	for _, c := range a.changes {
+		one, inFile := byKey[c.Target()]
+		_, wasInFile := loaded[listingKey(c.Target()).Name]
+		if c.Object == nil && wasInFile && !inFile || c.Object != nil && c.Increment == nil && inFile && a.sameEdition(c.Object, one.Object) {
+			own.edits[c.Target()] = one
+		}
+	}
+	return own
+}
+
+// sameEdition compares the values of secrets only for a caller who may replace them: a preview has no Sealer.
+func (a *attempt) sameEdition(changed, listed resource.Object) bool {
+	if listed.Validate() != nil { // for the canonical form
+		return false
+	}
+	public, secret, err := digests(changed)
+	listedPublic, listedSecret, listedErr := digests(listed)
+	return err == nil && listedErr == nil && public == listedPublic && (secret == listedSecret || a.writer.Sealer == nil)
+}
+
+// recordOwnEdits records the edits as if the node had loaded them. Its next start then does not undo a revert, and a node
+// that still has the earlier file overwrites nothing.
+func (a *attempt) recordOwnEdits(ctx context.Context) error {
+	if len(a.own.edits) == 0 {
+		return nil
+	}
+	l := &loader{attempt: a, keep: max(min(maxEditions, totalEditions/max(a.own.listed, len(a.own.edits))), 2), after: map[string]uint64{}}
+	rec, err := readJSON(a.db, loaderKey(a.own.node), &l.before)
+	if err != nil {
+		return err
+	}
+	maps.Copy(l.after, l.before)
+	for key, one := range a.own.edits {
+		if err := l.update(listingKey(key), func(list *listing, name string) error {
+			if one.Object == nil {
+				return l.release(list, name)
+			}
+			_, err := l.decide(ctx, item{Listed: one}, list, name)
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	err = l.write(loaderKey(a.own.node), rec, l.after)
+	a.beside, a.kept = append(a.beside, l.records...), true
+	return err
+}

@@ -1,0 +1,175 @@
+package change
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// maxWithheld is how many editions of a resource are remembered from canaries that were not promoted.
+const maxWithheld = 20
+
+func withheldKey(of resource.Key) resource.Key {
+	key := listingKey(of)
+	key.Namespace = withheld
+	return key
+}
+
+// withhold returns the operations that keep resource files from applying the changes of a canary. They are stored with its
+// start, so they hold while it runs and however it ends. Its promotion passes nil, which releases the changes.
+func (a *attempt) withhold(ctx context.Context, c *candidate.Record) ([]state.Op, error) {
+	if c != nil && c.Mode != candidate.Canary || a.db.UsedLevel() < state.LevelRollouts {
+		return nil, nil
+	}
+	l := &loader{attempt: a}
+	for i, one := range a.changes {
+		if one.Object == nil || a.ops[i].Only {
+			continue
+		}
+		if err := l.setWithheld(ctx, one.Object, c); err != nil {
+			return nil, err
+		}
+	}
+	return l.records, nil
+}
+
+// setWithheld records that an edition belongs to the canary c, or to none if that is nil.
+func (l *loader) setWithheld(ctx context.Context, obj resource.Object, c *candidate.Record) error {
+	var list listing
+	key := withheldKey(obj.Key())
+	rec, err := readJSON(l.db, key, &list)
+	if err != nil {
+		return err
+	}
+	public, secret, err := digests(obj)
+	if err != nil {
+		return err
+	}
+	if i, readable := l.find(key, &list, public, secret); readable {
+		list.Editions = slices.Delete(list.Editions, i, i+1)
+	}
+	if c != nil {
+		e := edition{Digest: public, Canary: c.ID}
+		if e.Secrets, err = l.seal(ctx, key, secret); err != nil {
+			return err
+		}
+		list.Editions = append(list.Editions[max(len(list.Editions)+1-maxWithheld, 0):], e)
+	}
+	if len(list.Editions) > 0 {
+		return l.write(key, rec, list)
+	}
+	if rec.Version != 0 {
+		l.records = append(l.records, state.Delete(key, state.IfVersion(rec.Version)))
+	}
+	return nil
+}
+
+// readWithheld returns the editions of all canaries that were not promoted.
+func readWithheld(db *state.DB) (map[resource.Key]*listing, error) {
+	all := map[resource.Key]*listing{}
+	return all, db.View(func(r *state.Reader) error {
+		for rec, err := range r.List(state.Listed, withheld) {
+			if err != nil {
+				return err
+			}
+			all[rec.Key] = new(listing)
+			if err := json.Unmarshal(rec.Data, all[rec.Key]); err != nil {
+				return fmt.Errorf("stored %s: %w", rec.Key, err)
+			}
+		}
+		return nil
+	})
+}
+
+// markWithheld marks the items that belong to a canary which was not promoted. Its resources may depend on each other, so
+// all of them are withheld while one is as the canary had it. Only a reload takes an edit of another one for the fix.
+func (l *loader) markWithheld(ctx context.Context) error {
+	lists, err := readWithheld(l.db)
+	if err != nil || len(lists) == 0 {
+		return err
+	}
+	kept, edited := map[string][]*item{}, map[string][]*item{} // by the ID of the canary
+	for i := range l.items {
+		it := &l.items[i]
+		key := withheldKey(it.Object.Key())
+		list := lists[key]
+		if list == nil {
+			continue
+		}
+		public, secret, err := digests(it.Object)
+		if err != nil {
+			return err
+		}
+		switch at, found := l.find(key, list, public, secret); {
+		case found && it.same: // a command has applied it since
+			err = l.setWithheld(ctx, it.Object, nil)
+		case found:
+			kept[list.Editions[at].Canary] = append(kept[list.Editions[at].Canary], it)
+		case !it.same && l.unlisted(it, public, secret):
+			for _, e := range list.Editions {
+				edited[e.Canary] = append(edited[e.Canary], it)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	var all []*item
+	for _, id := range slices.Sorted(maps.Keys(kept)) {
+		if l.mode == Reloaded && len(edited[id]) > 0 {
+			l.revived = append(l.revived, fmt.Sprintf("applying %s from a canary that was not promoted, together with the later edit of %s", itemNames(kept[id]), itemNames(edited[id])))
+			continue
+		}
+		all = append(append(all, kept[id]...), edited[id]...)
+	}
+	if all = l.withReferrers(all); len(all) > 0 {
+		l.revived = append(l.revived, fmt.Sprintf("skipping %s: the change is that of a canary that is running or was aborted; "+
+			"undo or fix it in the file, or force it with dgate-cli apply -f %s", itemNames(all), all[0].File))
+	}
+	return nil
+}
+
+// unlisted reports whether no file has had this edition before.
+func (l *loader) unlisted(it *item, public, secret string) bool {
+	var list listing
+	key := listingKey(it.Object.Key())
+	_, err := readJSON(l.db, key, &list) // plan reads it again, and returns the error
+	i, _ := l.find(key, &list, public, secret)
+	return err == nil && i < 0
+}
+
+// withReferrers marks items as withheld, and those that cannot be stored without them. It returns each once.
+func (l *loader) withReferrers(queue []*item) (all []*item) {
+	referrers := map[resource.Key][]*item{}
+	for i := range l.items {
+		if it := &l.items[i]; !it.same {
+			for _, ref := range it.Object.References() {
+				referrers[ref.Target] = append(referrers[ref.Target], it)
+			}
+		}
+	}
+	for i := 0; i < len(queue); i++ {
+		it := queue[i]
+		if it.withheld {
+			continue
+		}
+		if it.withheld, all = true, append(all, it); it.version == 0 {
+			queue = append(queue, referrers[it.Object.Key()]...)
+		}
+	}
+	return all
+}
+
+func itemNames(items []*item) string {
+	names := make([]string, len(items))
+	for i, it := range items {
+		names[i] = it.Object.Key().String()
+	}
+	return someNames(names)
+}

@@ -1,0 +1,122 @@
+package change_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+func (f *fleet) must(_ any, err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+// Each step is "action resources -> stored". A and B start with files, which begin as s=1 x=1.
+func TestFilesDoNotApplyCanaries(t *testing.T) {
+	t.Parallel()
+	for name, steps := range map[string][]string{
+		"running":           {"canary s=2 x=2", "A s=2 x=2 -> s=1 x=1", "promote -> s=2 x=2"},
+		"aborted":           {"canary s=2 x=2", "abort", "A s=2 x=2", "B s=2 x=2", "reload s=2 x=2 -> s=1 x=1"},
+		"an earlier canary": {"canary s=2", "abort", "canary s=3", "promote", "A s=2 -> s=3 x=1"},
+		"hotfix":            {"canary s=2", "cli s=3", "abort", "A s=2 -> s=3 x=1"},
+		"unrelated edit":    {"canary s=2", "abort", "A s=2 x=2 -> s=1 x=2"},
+		"fixed":             {"canary s=2 x=2", "abort", "A s=2 x=2", "A s=3 x=3 -> s=3 x=3"},
+		"partly edited":     {"canary s=2 x=2", "abort", "A s=2 x=3 -> s=1 x=1", "reload s=2 x=1 -> s=1 x=1", "reload s=2 x=3 -> s=2 x=3"},
+		"needed by an edit": {"cli s", "canary s=2", "abort", "A s=2 r=1 x=2 -> x=2"},
+		"forced":            {"canary s=2", "abort", "cli s=2", "A s=2", "A s=3", "A s=2 -> s=2 x=1"},
+		"promoted later":    {"canary s=2", "abort", "canary s=2", "promote", "A s=3", "A s=2 -> s=2 x=1"},
+		"a rollback":        {"A s=2", "canary s=1", "abort", "A s=1 -> s=2 x=1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f, rec := newFleet(t, state.FeatureLevel), &candidate.Record{Mode: candidate.Canary}
+			f.load("A", change.Edited, "s=1", "x=1")
+			for _, step := range steps {
+				action, want, checked := strings.Cut(step, " -> ")
+				switch words := strings.Fields(action); words[0] {
+				case "canary":
+					f.must(f.Try(f.admin(), rec, fleetChanges(words[1:])...))
+				case "abort":
+					f.must(f.EndCandidate(f.admin(), rec.ID))
+				case "promote":
+					_, results, err := f.Promote(f.admin(), rec.ID)
+					f.must(results, err)
+				case "cli":
+					f.command(words[1:]...)
+				case "reload":
+					if warnings := f.load("A", change.Reloaded, words[1:]...).Warnings; len(warnings) != 1 {
+						t.Errorf("%s: warnings %q", step, warnings)
+					}
+				default:
+					f.load(words[0], change.Edited, words[1:]...)
+				}
+				if got := f.stored(); checked && got != want {
+					t.Fatalf("%s: the store has %q", step, got)
+				}
+			}
+		})
+	}
+}
+
+// Applying the node's own edited files gets no warning, and counts as loading them.
+func TestApplyOwnFiles(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, state.FeatureLevel)
+	f.load("A", change.Edited, "s=1", "r=1", "x=1")
+	f.load("B", change.Edited, "s=1", "r=1", "x=1")
+	f.Files = func() (string, []change.Listed, error) {
+		return "A", []change.Listed{{Object: fleetObject("s=2"), File: "f.yaml"}, {Object: fleetObject("x=2"), File: "f.yaml"}}, nil
+	}
+	ctx := state.WithOrigin(change.Strict(f.admin()), state.Origin{Source: "file"})
+	for _, other := range []string{"s=3", "x=3", "x"} {
+		if _, err := f.Plan(ctx, fleetChanges([]string{other})...); err == nil || !strings.Contains(err.Error(), "change the file too") {
+			t.Errorf("%s: %v", other, err)
+		}
+	}
+	f.must(f.Apply(ctx, fleetChanges([]string{"s=2", "r", "x=2"})...))
+	if f.load("B", change.Reloaded, "s=1", "r=1", "x=1"); f.stored() != "s=2 x=2" {
+		t.Errorf("after a reload with the earlier file: %s", f.stored())
+	}
+	f.command("s=1")
+	if f.load("A", change.Edited, "s=2", "x=2"); f.stored() != "s=1 x=2" {
+		t.Errorf("after a revert and a restart: %s", f.stored())
+	}
+}
+
+// An automatic promotion is aborted where the command that started the canary would now fail.
+func TestPromotionChecks(t *testing.T) {
+	t.Parallel()
+	token := func(role, namespace string) change.Change {
+		return change.Change{Object: &resource.Token{Name: "k", Role: role, Namespaces: []string{namespace}, Value: "a-token-that-is-long-enough"}}
+	}
+	for _, tt := range []struct {
+		meanwhile change.Change
+		aborted   string
+	}{
+		{token("write", "default"), ""},
+		{token("write", "other"), "may no longer make its changes"},
+		{token("read", "*"), "may no longer make its changes"},
+		{change.Change{Key: fleetObject("k").Key()}, "was deleted or has expired"},
+		{change.Change{Key: fleetObject("x").Key()}, "secret x does not exist"},
+	} {
+		f := newFleet(t, state.FeatureLevel)
+		f.must(f.Apply(t.Context(), change.Change{Object: &resource.Namespace{Name: "other"}}, token("write", "*"), change.Change{Object: fleetObject("x=1")}))
+		service := fleetObject("s=1").(*resource.Service)
+		service.URLs, service.Credential = []string{"https://a"}, []byte(`{"secret":"x"}`)
+		rec := &candidate.Record{Mode: candidate.Canary, Author: "token/k", Share: 1, Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second}}
+		f.must(f.Try(change.Strict(f.admin()), rec, change.Change{Object: service}))
+		f.must(f.Apply(t.Context(), tt.meanwhile))
+		_, err := f.Advance(t.Context(), rec)
+		left, _ := change.StoredCandidates(f.store.DB())
+		if isStored(t, f.store, service.Key()) != (tt.aborted == "") || len(left) > 0 && !strings.Contains(left[0].Aborted, tt.aborted) {
+			t.Errorf("error %v, want an abort for %q", err, tt.aborted)
+		}
+	}
+}
