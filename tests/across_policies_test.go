@@ -79,7 +79,7 @@ var crossedPolicies = map[string]crossed{
 		use:    `[{"rate-limit": {"limit": 1, "window": "1h", "by": "{http.request.header.X-Client}"}}, {"rate-limit": {"limit": 1000000, "window": "month", "timezone": "Asia/Tokyo", "name": "api"}}]`,
 		site:   `dgate_rate_limit { limit 1; window 1h; by {http.request.header.X-Client} }`,
 		refuse: map[string]string{}, status: 429, shows: `RateLimit: "1/3600s";r=0;`,
-		other: `[{"rate-limit": {"limit": 5, "window": "1h", "by": "{http.request.header.X-Client}"}}]`, changed: `RateLimit: "5/3600s";r=`, found: "route rate-limit, differs in response header Ratelimit-Policy",
+		other: `[{"rate-limit": {"limit": 5, "window": "1h", "by": "{http.request.header.X-Client}"}}]`, changed: `RateLimit: "5/3600s";r=`, found: "route rate-limit, differs in response header Ratelimit, response header Ratelimit-Policy",
 	},
 	"validate": {
 		use:  `[{"validate": {"headers": {"required": ["x-a"]}, "body": {"type": "object", "nullable": true}, "openapi": true, "content": {"image/*": true}}}]`,
@@ -96,7 +96,7 @@ var crossedPolicies = map[string]crossed{
 	"mirror": {
 		use: `[{"mirror": {"to": "{$COPIES}"}}]`, site: `dgate_mirror { to {$COPIES} }`,
 		logged: `"upstream":"[^"]+","mirror":"copied"}`, metric: `dgate_mirror_requests_total{namespace="default",result="sent",`,
-		other: `[{"mirror": {"to": "{$OTHERS}"}}]`, changed: "200",
+		other: `[{"mirror": {"to": "{$OTHERS}"}}]`, changed: "200", found: "route mirror, differs in the policy mirror",
 	},
 	"caddy": {
 		use:  `[{"caddy": "encode gzip\nheader X-Caddy a\nrequest_body {\n max_size 1\n}"}, {"caddy": "error no 418", "when": "header({'X-B': '*'})"}]`,

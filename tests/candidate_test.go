@@ -187,7 +187,7 @@ func TestRehearsalOfScripts(t *testing.T) {
 			ctx.request().headers.set("X-Visits", String(data.n));
 		};`
 	r := g.rehearsed(operation{Kind: "module", Put: fields{"name": "orders", "payload": []byte(effects)}}, "orders")
-	if len(r.Findings) != 1 || r.Findings[0].Parts != "request header X-Visits" {
+	if len(r.Findings) != 1 || r.Findings[0].Parts != "document writes, request header X-Visits" {
 		t.Errorf("findings: %+v", r.Findings)
 	}
 	asks := fmt.Sprintf(`export const requestModifier = async () => { await fetch(%q); }`, other.URL)
@@ -200,7 +200,7 @@ func TestRehearsalOfScripts(t *testing.T) {
 		"name": "price", "paths": []string{"/price/*"}, "methods": []string{"*"}, "service": "up", "stripPath": true,
 		"use": []any{with("mirror", fields{"to": other.URL}), with("cache", fields{"ttl": "1m"})},
 	}}, "price")
-	if len(r.Findings) != 0 {
+	if len(r.Findings) != 1 || r.Findings[0].Parts != "the policy mirror" || r.Unverified != 50 {
 		t.Errorf("findings: %+v", r.Findings)
 	}
 	if other.Requests() != 0 || strings.Contains(g.Log(), "this is a candidate") {

@@ -109,10 +109,10 @@ func TestRehearsalInconclusive(t *testing.T) {
 		{module("cached", hook("b")), "plain", "no decided request exercised the changes"},
 		{module("cached", hook("b")), "cached", "undecided: the live request did not reach the upstream"},
 		{module("random", counter("b")), "random", "undecided: route random: identical requests differ in response body"},
-		{route(fields{"service": "up", "use": []any{limit("renamed"), stamp}}), "plain", "route plain, differs in the counter of a rate limit"},
+		{route(fields{"service": "up", "use": []any{limit("renamed"), stamp}}), "plain", "route plain, differs in response header Ratelimit, the counter of a rate limit"},
 		{route(fields{"service": "up", "use": []any{limit("plain"), stamp, with("cache", fields{"ttl": "1h"})}}), "plain", "undecided: the change alters the policy cache"},
 		{route(fields{"modules": []string{"empty"}}), "plain", "route plain, upstream " + up.URL + " → (none)"},
-		{operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "requestTimeout": "1ms"}}, "plain", "route plain, differs in service requestTimeout"},
+		{operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "requestTimeout": "1h"}}, "plain", "route plain, differs in service requestTimeout"},
 		{route(fields{"service": "up", "tags": []string{"new"}, "use": []any{limit("plain"), stamp}}), "plain", candidate.Unchanged},
 	} {
 		if got := outcomeOf(g.rehearsed(tt.change, tt.route)); !strings.HasPrefix(got, tt.want) {

@@ -69,8 +69,9 @@ applied in several batches.
 
 Exits with 0 if everything was applied or there was nothing to do, and 1 on
 failure. A rehearsal exits with 0 for the verdict unchanged, 2 for changed, and 4
-for inconclusive. --wait exits with 0 if the canary is promoted, and 2 if it is
-aborted.` + filesHelp,
+for inconclusive. With --accept upstream, differences that are only in upstream
+requests or settings do not count. --wait exits with 0 if the canary is promoted,
+and 2 if it is aborted.` + filesHelp,
 		Example: "  " + s.program.Name + " apply -f gateway.yaml\n  " + s.program.Name + " apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return in.withPlan(s, cmd, args, func(client *adminclient.Client, p *plan) error {

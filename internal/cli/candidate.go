@@ -158,12 +158,7 @@ func rehearsalLines(r *candidate.Report) string {
 	default:
 		fmt.Fprintf(&text, "of %d requests %d would change:\n", r.Decided, r.Changed)
 	}
-	for _, f := range r.Findings {
-		fmt.Fprintf(&text, "%7d  %s\n", f.Count, oneLine(f.Text))
-		for _, e := range f.Examples {
-			fmt.Fprintf(&text, "         %s\n", oneLine(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
-		}
-	}
+	text.WriteString(findingLines(r))
 	for _, why := range slices.Sorted(maps.Keys(r.Undecided)) {
 		fmt.Fprintf(&text, "%d more cannot be decided: %s\n", r.Undecided[why], oneLine(why))
 	}
@@ -179,10 +174,34 @@ func rehearsalLines(r *candidate.Report) string {
 	return text.String()
 }
 
+// findingLines lists the findings by impact. An older server reports no impact.
+func findingLines(r *candidate.Report) string {
+	var response, upstream strings.Builder
+	if r.Impact == candidate.ImpactResponse {
+		fmt.Fprintf(&response, "%d would get another response or write other data\n", r.Changed-r.ChangedUpstream)
+	}
+	if r.ChangedUpstream > 0 {
+		fmt.Fprintf(&upstream, "%d differ only in the upstream request or a setting\n", r.ChangedUpstream)
+	}
+	for _, f := range r.Findings {
+		text := &response
+		if f.Impact == candidate.ImpactUpstream {
+			text = &upstream
+		}
+		fmt.Fprintf(text, "%7d  %s\n", f.Count, oneLine(f.Text))
+		for _, e := range f.Examples {
+			fmt.Fprintf(text, "         %s\n", oneLine(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
+		}
+	}
+	return response.String() + upstream.String()
+}
+
 func verdictLine(r *candidate.Report) string {
 	switch {
 	case r.Verdict == "":
 		return ""
+	case len(r.Reasons) > 0 && r.Verdict == candidate.Changed:
+		return "responses may change too: " + oneLine(strings.Join(r.Reasons, "; ")) + "\nverdict: changed\n"
 	case len(r.Reasons) > 0:
 		return "verdict: " + oneLine(r.Verdict+": "+strings.Join(r.Reasons, "; ")) + "\n"
 	}

@@ -65,6 +65,15 @@ func TestRehearse(t *testing.T) {
 	nothing.State = candidate.Over
 	same := nothing
 	same.Decided, same.Verdict, same.Untested = 9, candidate.Unchanged, []candidate.Change{{Kind: "route", Key: map[string]string{"namespace": "a", "name": "b"}}}
+	upstream := nothing
+	upstream.Verdict, upstream.Impact = candidate.Changed, candidate.ImpactUpstream
+	upstream.Counts = candidate.Counts{Decided: 9, Changed: 2, ChangedUpstream: 2, Findings: []candidate.Finding{
+		{Difference: candidate.Difference{Impact: candidate.ImpactUpstream}, Text: "a timeout", Count: 2},
+	}}
+	unsure, both := upstream, upstream
+	unsure.Reasons = []string{"why"}
+	both.Impact, both.Changed, both.Findings = candidate.ImpactResponse, 3, []candidate.Finding{upstream.Findings[0], {Text: "a body", Count: 1}}
+	const two, timeout = "rehearsal over\nof 9 requests 2 would change:\n", "2 differ only in the upstream request or a setting\n      2  a timeout\n"
 	const report = `of 12400 requests 37 would change:
      37  200 → 401, route orders, response from the policy jwt
          GET shop.example/orders/7: the request has no token
@@ -77,10 +86,15 @@ func TestRehearse(t *testing.T) {
 		code        int
 		want        string
 	}{
-		"to its end":  {over, over, false, 2, "rehearsal over\n" + report},
-		"no requests": {nothing, nothing, false, 4, "rehearsal over\nno requests were received, so the changes are untested\n"},
-		"unchanged":   {same, same, false, 0, "rehearsal over\nof 9 requests none would change\nnot exercised by any request: route a/b\nverdict: unchanged\n"},
-		"interrupted": {running, running, true, 1, "rehearsal running\nof 0 requests none would change\n"},
+		"upstream":           {upstream, upstream, false, 2, two + timeout + "verdict: changed\n"},
+		"accept upstream":    {upstream, upstream, false, 0, two + timeout + "verdict: changed\n"},
+		"accept, undecided":  {unsure, unsure, false, 4, two + timeout + "responses may change too: why\nverdict: changed\n"},
+		"accept, old server": {over, over, false, 2, "rehearsal over\n" + report},
+		"accept, response":   {both, both, false, 2, "rehearsal over\nof 9 requests 3 would change:\n1 would get another response or write other data\n      1  a body\n" + timeout + "verdict: changed\n"},
+		"to its end":         {over, over, false, 2, "rehearsal over\n" + report},
+		"no requests":        {nothing, nothing, false, 4, "rehearsal over\nno requests were received, so the changes are untested\n"},
+		"unchanged":          {same, same, false, 0, "rehearsal over\nof 9 requests none would change\nnot exercised by any request: route a/b\nverdict: unchanged\n"},
+		"interrupted":        {running, running, true, 1, "rehearsal running\nof 0 requests none would change\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			app := admintest.New(t)
@@ -108,8 +122,11 @@ func TestRehearse(t *testing.T) {
 			defer srv.Close()
 			var stdout, stderr bytes.Buffer
 			program := cli.Program{Getenv: func(string) string { return "" }}
-			code := program.Run(ctx, []string{"apply", "-f", "-", "--rehearse", "60s", "--admin", srv.URL + "/dgate"},
-				strings.NewReader("services: [{name: s, urls: [http://a]}]"), &stdout, &stderr)
+			args := []string{"apply", "-f", "-", "--rehearse", "60s", "--admin", srv.URL + "/dgate"}
+			if strings.HasPrefix(name, "accept") {
+				args = append(args, "--accept", "upstream")
+			}
+			code := program.Run(ctx, args, strings.NewReader("services: [{name: s, urls: [http://a]}]"), &stdout, &stderr)
 			if _, got, _ := strings.Cut(stdout.String(), "as listed\n"); got != tt.want || code != tt.code || deleted.Load() != tt.interrupt {
 				t.Errorf("exit code %d, deleted: %t\n%s%s", code, deleted.Load(), stdout.String(), stderr.String())
 			}

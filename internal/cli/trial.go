@@ -24,12 +24,15 @@ type trial struct {
 	rehearse, step                               time.Duration
 	canary, maxErrors, maxUndecided, minRequests string
 	wait                                         bool
+
+	accept string
 }
 
 func (t *trial) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Var((*duration.Flag)(&t.rehearse), "rehearse", "apply nothing; report which live requests would get a different response over this `duration`")
 	flags.StringVar(&t.maxUndecided, "max-undecided", "", "`percentage` of the affected requests that a conclusive rehearsal may leave undecided (default 0%)")
+	flags.StringVar(&t.accept, "accept", "", "`impact` with which a rehearsal still exits with 0: upstream, if only upstream requests or settings differ")
 	flags.StringVar(&t.canary, "canary", "", "apply the changes to this `share` of clients, such as 5%, or with --step to 5%,25%,100% in turn")
 	flags.Var((*duration.Flag)(&t.step), "step", "`duration` of each share of a canary, after which the server advances it, and finally promotes it")
 	flags.StringVar(&t.minRequests, "min-requests", "", "`number` of affected requests that a canary with --step must serve before it is promoted (default 20)")
@@ -39,6 +42,9 @@ func (t *trial) register(cmd *cobra.Command) {
 		ways := slices.DeleteFunc([]string{"rehearse", "canary", "dry-run"}, func(name string) bool { return !flags.Changed(name) })
 		if len(ways) > 1 {
 			return fmt.Errorf("--%s: choose one of them", strings.Join(ways, " and --"))
+		}
+		if flags.Changed("accept") && (t.accept != candidate.ImpactUpstream || !flags.Changed("rehearse")) {
+			return errors.New("--accept takes the value upstream, and needs --rehearse; nothing was applied")
 		}
 		// An empty variable in a pipeline must not turn a test into a plain apply.
 		if flags.Changed("rehearse") && t.rehearse == 0 || flags.Changed("canary") && t.canary == "" {
@@ -86,7 +92,7 @@ func (t *trial) run(s *session, cmd *cobra.Command, client *adminclient.Client, 
 	}
 	w := &waiter{session: s, cmd: cmd, client: client, report: report}
 	if t.canary == "" {
-		return w.rehearsal()
+		return w.rehearsal(t.accept)
 	}
 	if _, err := fmt.Fprintf(s.notes(cmd), "%s of the clients are served by these changes; see %s candidate status\n", candidate.Percent(report.Share), s.program.Name); err != nil {
 		return err
@@ -157,7 +163,7 @@ func progress(r *candidate.Report) string {
 }
 
 // rehearsal waits for the end of a rehearsal, and prints what it has found. An interrupt ends it.
-func (w *waiter) rehearsal() error {
+func (w *waiter) rehearsal(accept string) error {
 	ctx, stop := signal.NotifyContext(w.cmd.Context(), os.Interrupt)
 	defer stop()
 	var over time.Time // by this clock, which may differ from the server's
@@ -183,6 +189,10 @@ func (w *waiter) rehearsal() error {
 	switch r := w.report; {
 	case r.State != candidate.Over:
 		return errors.New("the rehearsal was ended: " + r.Reason)
+	case accept != "" && r.Impact == accept:
+		if len(r.Reasons) > 0 {
+			return exitError{code: exitInconclusive}
+		}
 	case r.Changed > 0:
 		return exitError{code: exitDifferences}
 	case r.Verdict != candidate.Unchanged: // also that of a server which has no verdicts
@@ -198,7 +208,7 @@ func (w *waiter) canary() error {
 	share, waiting, rejected := w.report.Share, false, w.report.Rejected
 	err := w.until(ctx, func(r *candidate.Report) bool {
 		if r.State != candidate.Running {
-			return true
+			return !r.Pending
 		}
 		if r.Share != share {
 			w.showProgress("")

@@ -98,7 +98,7 @@ func (c *testCase) rehearse(t *rapid.T, change string, traffic []request, next c
 	}
 	t.Logf("report: %s", toJSON(report))
 	verdict := report.Verdict
-	if len(report.Reasons) == 1 { // only that it is still running
+	if verdict == candidate.Inconclusive && len(report.Reasons) == 1 { // only that it is still running
 		verdict = candidate.Unchanged
 	}
 	if c.seen[verdict]++; verdict != candidate.Unchanged {

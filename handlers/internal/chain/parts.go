@@ -109,7 +109,8 @@ func (s *Set) newHandler(spec policy.Spec, data json.RawMessage) *part {
 		return &part{err: err}
 	}
 	if s.rehearsal && traits.Rehearsal != policy.Run {
-		handler = standIn{spec.Name, traits.Rehearsal}
+		_, caches := handler.(policy.Cacher)
+		handler = standIn{spec.Name, traits.Rehearsal, string(data), caches}
 	}
 	if provisioner, ok := handler.(caddy.Provisioner); ok {
 		err = provisioner.Provision(s.ctx)
@@ -127,13 +128,18 @@ func (s *Set) newHandler(spec policy.Spec, data json.RawMessage) *part {
 
 // standIn replaces a policy that must not run in a rehearsal.
 type standIn struct {
-	name string
-	mode policy.Rehearsal
+	name    string
+	mode    policy.Rehearsal
+	options string
+	caches  bool // a changed cache makes requests undecided
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (s standIn) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if s.mode == policy.Skip {
+		if run := rehearsal.Of(r.Context()); run != nil && !s.caches {
+			run.Did(rehearsal.Effect{Kind: "the policy " + s.name, Value: s.options, Setting: true})
+		}
 		return next.ServeHTTP(w, r)
 	}
 	err := fmt.Errorf("the policy %s may have side effects", s.name)

@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
@@ -24,36 +26,24 @@ type comparison struct {
 	live, next MatchResult
 	table      *gateway.Table // the live one
 	status     int            // the status that the client got
-	limited    bool           // whether a rate limit has rejected it
-	state      *rehearsalState
 }
 
 // rehearsalState is shared by the requests of one rehearsal.
 type rehearsalState struct {
-	policies   *chain.Set         // the chains of both tables
-	live, next *ratelimit.Limiter // the rate limit counters of each table
+	policies *chain.Set         // the chains of both tables
+	limiter  *ratelimit.Limiter // for the limits that the live request has not met
+	buffered sync.Map           // the set of each streamKind that was found to be buffered
 }
 
 func newRehearsalState(live *chain.Set) *rehearsalState {
-	return &rehearsalState{policies: live.ForRehearsal(), live: ratelimit.New(), next: ratelimit.New()}
+	return &rehearsalState{policies: live.ForRehearsal(), limiter: ratelimit.New()}
 }
 
 // compare replays the request against both tables and adds the result to the tally.
 func (c *comparison) compare() {
-	liveRun := rehearsal.NewRun(c.state.live, c.recording.start)
-	live := c.replayLive(liveRun)
-	next := c.run(c.recording, c.next, rehearsal.NewRun(c.state.next, c.recording.start), live)
-	if live.undecided != "" && next.undecided == "" && next.upstream == "" && next.status != c.status {
-		live, liveRun = &outcome{Names: live.Names, status: c.status}, nil // the candidate rejects a request that was served
-	}
-	d, undecided := difference(live, next, nil), cmp.Or(next.undecided, live.undecided)
-	switch {
-	case undecided != "":
-	case !differs(d):
-		undecided = c.whyUndecided(live, next)
-	case liveRun != nil:
-		d, undecided = confirm(live, c.replayLive(liveRun.Again()), next)
-	}
+	live := c.replayLive()
+	next := c.replayNext(live)
+	d, undecided := c.judge(live, next)
 	tally := c.candidate.Tally
 	if undecided != "" {
 		tally.Undecided(undecided)
@@ -71,23 +61,60 @@ func (c *comparison) compare() {
 	tally.Differs(d, c.recording.example(detail))
 }
 
-// confirm returns the difference that remains without the parts in which two replays of the live table differ, as they
-// do for a counter in a module's variable. If none remains, it says why the request is undecided.
-func confirm(live, again, next *outcome) (d candidate.Difference, undecided string) {
-	if again.status != live.status || again.upstream != live.upstream {
+// judge returns the difference between two replays, or else why the request is undecided.
+func (c *comparison) judge(live, next *outcome) (d candidate.Difference, undecided string) {
+	if live.undecided != "" && next.undecided == "" && next.upstream == "" && next.status != c.status {
+		return difference(&outcome{Names: live.Names, status: c.status}, next, nil), "" // the candidate rejects a request that was served
+	}
+	if undecided = cmp.Or(next.undecided, live.undecided); undecided != "" {
+		return d, undecided
+	}
+	if d = difference(live, next, nil); !differs(d) {
+		return d, c.whyUndecided(live, next)
+	}
+	toClient, toUpstream, stable := c.varying(live, next)
+	if !stable {
 		return d, "identical requests get different responses"
 	}
-	varying := live.compared(true).differing(again.compared(true))
-	if d = difference(live, next, varying); !differs(d) {
-		undecided = "route " + live.Route + ": identical requests differ in " + strings.Join(varying, ", ")
+	varying := slices.Compact(slices.Sorted(slices.Values(slices.Concat(toClient, toUpstream))))
+	varies := "identical requests differ in " + strings.Join(varying, ", ")
+	switch d = difference(live, next, varying); {
+	case !differs(d):
+		return d, "route " + live.Route + ": " + varies
+	case d.Impact == candidate.ImpactResponse:
+	case len(toClient) > 0:
+		d.Unknown = varies
+	default:
+		d.Unknown = c.whyUndecided(live, next)
 	}
-	return d, undecided
+	return d, ""
+}
+
+// varying replays the request again, and returns the parts that differ without a change, as they do for a counter in a
+// module's variable. stable is false if even the status or the upstream does.
+func (c *comparison) varying(live, next *outcome) (toClient, toUpstream []string, stable bool) {
+	var pairs [][2]*outcome
+	if c.live.Err == nil && c.next.Err == nil && c.live.Match.RunsScripts() && c.live.Match.SameCode(c.next.Match) {
+		pairs = append(pairs, [2]*outcome{next, c.replayNext(live)}) // both share the variables, which may alternate
+	}
+	for _, pair := range append(pairs, [2]*outcome{live, c.replayLive()}) {
+		a, b := pair[0], pair[1]
+		if a.status != b.status || a.upstream != b.upstream {
+			return nil, nil, false
+		}
+		toClient, toUpstream = append(toClient, clientParts(a, b)...), append(toUpstream, upstreamParts(a, b)...)
+	}
+	return toClient, toUpstream, true
+}
+
+func (c *comparison) replayNext(live *outcome) *outcome {
+	return c.run(c.recording, c.next, rehearsal.NewRun(c.state.limiter, c.recording.start), live)
 }
 
 // replayLive replays the request against the live table. If no upstream response was recorded, as after a cache hit,
 // it uses the status that the client got.
-func (c *comparison) replayLive(run *rehearsal.Run) *outcome {
-	v := c.run(c.recording, c.live, run, nil)
+func (c *comparison) replayLive() *outcome {
+	v := c.run(c.recording, c.live, rehearsal.NewRun(c.state.limiter, c.recording.start), nil)
 	if v.stopped {
 		v.status = c.status
 	}
@@ -116,22 +143,57 @@ func difference(live, next *outcome, varying []string) (d candidate.Difference) 
 	if hookErr, ok := errors.AsType[*js.Error](next.hookErr); ok && live.hookErr == nil {
 		d.Error = cmp.Or(errorPosition(hookErr), "a module")
 	}
+	varies := func(name string) bool { return slices.Contains(varying, name) }
+	d.Impact = candidate.ImpactResponse
+	if next.upstream != "" && next.upstream != live.upstream {
+		d.Upstream, d.NewUpstream = live.upstream, next.upstream
+	}
 	switch {
-	case next.upstream != "" && next.upstream != live.upstream:
-		d.Upstream, d.NewUpstream, d.Status = live.upstream, next.upstream, live.status
-		if live.upstream != "" {
-			d.Status = 0
-		}
 	case d.Status != d.NewStatus:
 		d.Policy = next.policy
-	case next.upstream != live.upstream:
+	case next.upstream != "" && live.upstream == "":
+		d.Status = live.status
+	case next.upstream == "" && live.upstream != "":
 		d.Upstream, d.Policy = live.upstream, next.policy
 	default:
-		complete := live.stopped == next.stopped
-		names := live.compared(complete).differing(next.compared(complete))
-		d.Parts = strings.Join(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(varying, name) }), ", ")
+		names := slices.DeleteFunc(clientParts(live, next), varies)
+		if len(names) == 0 && d.Error == "" {
+			d.Impact = candidate.ImpactUpstream
+		}
+		if next.upstream == live.upstream {
+			names = append(names, slices.DeleteFunc(upstreamParts(live, next), varies)...)
+		} else {
+			d.Status, d.NewStatus = 0, 0 // another upstream decides
+		}
+		d.Parts = strings.Join(names, ", ")
 	}
 	return d
+}
+
+// clientParts names the differences that clients or stored data show. Responses and writes count only if both replays got
+// equally far.
+func clientParts(live, next *outcome) (names []string) {
+	if live.stopped == next.stopped {
+		names = append(live.response.differing(next.response), live.effects.differing(next.effects)...)
+	}
+	if next.buffered.Load() && !live.buffered.Load() {
+		names = append(names, "response buffering")
+	}
+	return append(names, live.delivery.differing(next.delivery)...)
+}
+
+// upstreamParts names the differences in the upstream request and in settings. It exempts only what the gateway itself
+// changes in a request when a route gets its first hook on responses; see [responseForm].
+func upstreamParts(live, next *outcome) (names []string) {
+	if live.head != nil && next.head != nil {
+		adapted := live.head.Clone(live.head.Context())
+		added := script.Needs{Readable: next.needs.Readable && !live.needs.Readable, Whole: next.needs.Whole && !live.needs.Whole}
+		added.Apply(adapted)
+		sent := headParts(next.head)
+		unexplained := headParts(adapted).differing(sent)
+		names = slices.DeleteFunc(headParts(live.head).differing(sent), func(name string) bool { return !slices.Contains(unexplained, name) })
+	}
+	return slices.Concat(names, live.sending.differing(next.sending), live.settings.differing(next.settings))
 }
 
 func differs(d candidate.Difference) bool {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/net/http/httpguts"
+
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
@@ -17,68 +19,82 @@ import (
 // parts are the named values that a rehearsal compares, such as "response header Location".
 type parts map[string]string
 
-// sentParts splits an upstream request.
-func sentParts(r *http.Request) parts {
-	method := r.Method
-	if method == http.MethodHead {
-		method = http.MethodGet // see [responseForm]
-	}
-	p := parts{"request method": method, "request path": r.URL.EscapedPath(), "request query": r.URL.RawQuery, "request host": r.Host}
+// headParts splits the request line and the header of an upstream request.
+func headParts(r *http.Request) parts {
+	p := parts{"request method": r.Method, "request path": r.URL.EscapedPath(), "request query": r.URL.RawQuery, "request host": r.Host}
 	for name, values := range r.Header {
-		if !slices.Contains(routeHeaders[:], name) && !isFormHeader(name) {
-			p["request header "+name] = strings.Join(values, "\n")
-		}
-	}
-	if body, raw := r.Body.(*replayBody); r.Body != nil && r.Body != http.NoBody && (!raw || body.complete) {
-		digest := sha256.New()
-		if _, err := io.Copy(digest, r.Body); err == nil {
-			p["request body"] = string(digest.Sum(nil))
-			delete(p, "request header Content-Length")
-		}
+		p["request header "+name] = strings.Join(values, "\n")
 	}
 	return p
 }
 
-// routeHeaders name the route and the service. Changes of route and upstream are reported separately.
-var routeHeaders = [...]string{"X-Dgate-Route", "X-Dgate-Service"}
+// bodyDigest reads the body of an upstream request. It returns "" if there is none, or only part of it was recorded.
+func bodyDigest(r *http.Request) string {
+	if body, raw := r.Body.(*replayBody); r.Body == nil || r.Body == http.NoBody || raw && !body.complete {
+		return ""
+	}
+	digest := sha256.New()
+	if _, err := io.Copy(digest, r.Body); err != nil {
+		return ""
+	}
+	return string(digest.Sum(nil))
+}
 
 // effectParts has one part, in JSON, for each kind of effect.
-func effectParts(effects []rehearsal.Effect) (parts, error) {
+func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 	slices.SortStableFunc(effects, func(a, b rehearsal.Effect) int { return cmp.Compare(a.Target, b.Target) })
-	byKind, p := map[string][]any{}, parts{}
+	byKind := map[string][]rehearsal.Effect{}
 	for _, e := range effects {
-		byKind[e.Kind] = append(byKind[e.Kind], e.Value)
+		byKind[e.Kind] = append(byKind[e.Kind], e)
 	}
-	for kind, values := range byKind {
-		data, err := json.Marshal(values)
+	writes, settings = parts{}, parts{}
+	for kind, all := range byKind {
+		data, err := json.Marshal(all)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		p[kind] = string(data)
+		if all[0].Setting {
+			settings[kind] = string(data)
+		} else {
+			writes[kind] = string(data)
+		}
 	}
-	return p, nil
+	return writes, settings, nil
 }
 
 type responseRecorder struct {
 	httpwriter.Recorder
-	hash hash.Hash // of the body
+	hash  hash.Hash     // of the body
+	begun chan struct{} // closed at its first byte
 }
 
 func newResponseRecorder(header http.Header) *responseRecorder {
 	sum := sha256.New()
-	return &responseRecorder{httpwriter.Recorder{Discard: httpwriter.Discard(header), Body: sum}, sum}
+	return &responseRecorder{httpwriter.Recorder{Discard: httpwriter.Discard(header), Body: sum}, sum, make(chan struct{})}
 }
 
-// parts splits the response, without headers that depend on the time.
+// Write implements [http.ResponseWriter].
+func (w *responseRecorder) Write(p []byte) (int, error) {
+	if w.Size == 0 && len(p) > 0 {
+		close(w.begun)
+	}
+	return w.Recorder.Write(p)
+}
+
+// parts splits the response.
 func (w *responseRecorder) parts() parts {
 	w.Flush()
 	p := parts{"response body": string(w.hash.Sum(nil))}
 	for name, values := range w.Sent {
-		switch name {
-		case "Date", "Age", "Ratelimit", "Retry-After":
-		default:
-			p["response header "+name] = strings.Join(values, "\n")
+		p["response header "+name] = strings.Join(values, "\n")
+	}
+	for name, values := range w.Header() {
+		if trailer, ok := strings.CutPrefix(name, http.TrailerPrefix); ok || httpguts.HeaderValuesContainsToken(w.Sent["Trailer"], name) {
+			p["response trailer "+trailer] = strings.Join(values, "\n")
 		}
+	}
+	if names := w.Sent["Trailer"]; names != nil { // the proxy lists them in random order
+		p["response header Trailer"] = strings.Join(slices.Sorted(strings.SplitSeq(strings.Join(names, ", "), ", ")), ", ")
 	}
 	if w.Size > 0 {
 		delete(p, "response header Content-Length") // it follows from the body

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -31,11 +33,14 @@ type recording struct {
 	vars        map[string]any
 	requestBody *request.BodyRecorder
 	failedOver  bool // whether a policy has sent the request to several services
+	ended       time.Time
 
 	mu           sync.Mutex // the upstream's response may arrive after the request has ended
 	response     *http.Response
 	responseBody *request.BodyRecorder
-	err          error // set if the round trip failed
+	err          error         // set if the round trip failed
+	responded    time.Time     // when the last attempt got its result
+	waited       time.Duration // for it
 }
 
 // newRecording starts recording. It must be called before any step changes the request.
@@ -57,6 +62,7 @@ func (rec *recording) recordResponse(res *http.Response, err error) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	rec.response, rec.responseBody, rec.err = nil, nil, err
+	rec.waited, rec.responded = time.Since(cmp.Or(rec.responded, rec.start.Time)), time.Now()
 	if err != nil {
 		return
 	}
@@ -94,21 +100,34 @@ func (rec *recording) replayResponse(run *rehearsal.Run, req *http.Request) (*ht
 	return &res, nil
 }
 
+// timing returns how long the upstream took for the response header, and for the body.
+func (rec *recording) timing() (header, body time.Duration) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	return rec.waited, rec.ended.Sub(rec.responded)
+}
+
 // replayBody is a recorded body, which may be incomplete.
 type replayBody struct {
 	*bytes.Reader
 	complete bool
 	run      *rehearsal.Run
+	read     atomic.Bool
+	atEnd    func() // called before the end is reported; may be nil
 }
 
 var errIncompleteBody = errors.New("the rehearsal did not record the whole body")
 
 // Read implements [io.Reader].
 func (b *replayBody) Read(p []byte) (int, error) {
+	b.read.Store(true)
 	n, err := b.Reader.Read(p)
 	if errors.Is(err, io.EOF) && !b.complete {
 		b.run.Undecided("a body was not read completely, or is larger than 256 KiB")
 		return n, errIncompleteBody
+	}
+	if errors.Is(err, io.EOF) && b.atEnd != nil {
+		b.atEnd()
 	}
 	return n, err
 }

@@ -2,25 +2,23 @@ package rollout
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/proxy"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // outcome is the result of replaying a request against one table: the upstream request and the client's response.
@@ -32,25 +30,24 @@ type outcome struct {
 	hookErr   error  // the error of a failed hook
 	undecided string // why the replay is inconclusive, or ""
 
-	upstream string       // the upstreams that could get the request, or ""
-	sent     parts        // the upstream request
-	form     responseForm // the form of response that it asks for
-	stopped  bool         // the recording has no response for this upstream request
-	response parts        // so far, if the replay was stopped
-	effects  parts        // what modules have written
+	upstream  string        // the upstreams that could get the request, or ""
+	head      *http.Request // the upstream request without its body, or nil
+	sending   parts         // its body, and the settings with which it is sent
+	timeout   time.Duration // for the response header, or 0
+	needs     script.Needs  // of all hooks
+	stepNeeds script.Needs  // of those in the chain
+	settings  parts         // of the policies that do not run in replays
+
+	stopped  bool        // the recording has no response for this upstream request
+	unfit    bool        // that is because it asks for another form of response
+	bodyless bool        // the response was passed on without its body, which was not recorded
+	buffered atomic.Bool // a stream had ended before the client got any of it
+	delivery parts       // the settings of the service that apply to responses
+	response parts       // so far, if the replay was stopped
+	effects  parts       // what modules have written
 
 	steps []tail.Step  // the hooks that have run
 	view  *change.View // nil for the live table
-}
-
-// compared returns the parts to compare. The response and the effects count only if both replays got equally far.
-func (o *outcome) compared(complete bool) parts {
-	all := parts{}
-	if maps.Copy(all, o.sent); complete {
-		maps.Copy(all, o.response)
-		maps.Copy(all, o.effects)
-	}
-	return all
 }
 
 // ran reports whether a hook of a module has run.
@@ -68,19 +65,14 @@ const (
 // replayer runs recorded requests without side effects.
 type replayer struct {
 	rehearser *gateway.Rehearser
-	policies  *chain.Set
+	state     *rehearsalState
 	candidate *gateway.Candidate
 }
 
 // run serves a recorded request with a match of the live table if baseline is nil, and else of the candidate's. The
-// candidate gets the recorded response only if its upstream request equals that of baseline.
+// candidate gets the recorded response even for another upstream request, which shows what the gateway itself changes.
 func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result, to := new(outcome), newResponseRecorder(http.Header{})
-	if matched.Err != nil {
-		result.status, result.reason = request.StatusOf(matched.Err), request.Reason(matched.Err)
-		result.response = responseParts(to, matched.Match, matched.Err)
-		return result
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
 	var table *gateway.Candidate
@@ -88,10 +80,23 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		result.view, table = rp.candidate.Overlay.View(change.InReplay), rp.candidate
 	}
 	r := rec.replayRequest(result.view.With(ctx), run, to)
+	if matched.Err != nil {
+		err := rp.serveCORS(matched.Match, to, r, matched.Err)
+		if result.status, result.response = to.Status, responseParts(to, matched.Match, err); err != nil {
+			result.status, result.reason = request.StatusOf(err), request.Reason(err)
+		}
+		return result
+	}
 	state := request.StateOf(r)
 	m := rp.rehearser.Match(rp.candidate, matched.Match)
 	ip := request.ClientIP(r)
-	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline}
+	for _, step := range m.Chain().ScriptSteps() {
+		result.stepNeeds.Add(ctx, step.Bundle)
+	}
+	result.needs = result.stepNeeds
+	result.needs.Add(ctx, m.Route.Bundle)
+	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, state: rp.state, route: matched.Match.Route, begun: to.begun}
+	upstream.upload, _ = r.Body.(*replayBody)
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		if result.stopped { // a policy has taken that for a failure of the service
 			return errStopped
@@ -107,7 +112,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	})
 	state.Names, state.Stats, state.State.Watched = m.Names(), m.Stats(), true
 	if steps := m.Chain(); steps != nil {
-		if err := rp.policies.Add(steps); err != nil {
+		if err := rp.state.policies.Add(steps); err != nil {
 			run.Undecided(err.Error())
 		}
 	}
@@ -119,7 +124,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	if rec.failedOver || extra != nil && extra.FailedOver && !result.stopped { // the recording has only the last response
 		run.Undecided("the request failed over to another service or model")
 	}
-	result.effects = rp.effects(ctx, run)
+	result.effects, result.settings = rp.effects(ctx, run)
 	result.Names, result.steps, result.undecided = m.Names(), state.State.Steps, run.Why()
 	result.hookErr = state.State.Failure
 	if result.stopped {
@@ -130,11 +135,23 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	if err != nil && result.reason == "" {
 		result.reason = request.Reason(err)
 	}
+	if err != nil && to.Status == 0 && r.Method != http.MethodOptions && !request.HasCORS(to.Header()) {
+		_ = rp.serveCORS(matched.Match, to, r, nil) // it only sets headers
+	}
 	result.response = responseParts(to, matched.Match, err)
 	if err != nil && extra != nil && extra.WriteError != nil {
 		result.response[errorFormat] = "that of " + extra.ErrorPolicy
 	}
 	return result
+}
+
+// serveCORS passes an error through the CORS steps that the handler runs for a namespace with errors: json.
+func (rp *replayer) serveCORS(m gateway.Match, w http.ResponseWriter, r *http.Request, failure error) error {
+	cors, _ := m.JSONErrors()
+	if cors == nil || rp.state.policies.Add(cors) != nil {
+		return failure
+	}
+	return rp.state.policies.ServeCORS(cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return failure }))
 }
 
 const errorFormat = "the format of errors"
@@ -144,23 +161,24 @@ func responseParts(to *responseRecorder, m gateway.Match, err error) parts {
 	request.SetErrorHeaders(to.Header(), err, false)
 	p := to.parts()
 	if err != nil {
-		p[errorFormat] = m.ErrorFormat()
+		_, asJSON := m.JSONErrors()
+		p[errorFormat] = strconv.FormatBool(asJSON)
 	}
 	return p
 }
 
 // effects waits for the background tasks of a replay, and returns what it has written.
-func (rp *replayer) effects(ctx context.Context, run *rehearsal.Run) parts {
+func (rp *replayer) effects(ctx context.Context, run *rehearsal.Run) (writes, settings parts) {
 	ctx, cancel := context.WithTimeout(ctx, maxSettle)
 	defer cancel()
 	if !rp.rehearser.Settle(ctx) {
 		run.Undecided("a ctx.waitUntil task did not end within " + maxSettle.String())
 	}
-	effects, err := effectParts(run.Effects())
+	writes, settings, err := effectParts(run.Effects())
 	if err != nil {
 		run.Undecided("the writes of a module cannot be compared")
 	}
-	return effects
+	return writes, settings
 }
 
 // serve runs the chain and next, and converts the panic of an aborted response to an error.
@@ -173,61 +191,5 @@ func (rp *replayer) serve(m gateway.Match, w http.ResponseWriter, r *http.Reques
 	if !m.HasSteps() {
 		return next.ServeHTTP(w, r)
 	}
-	return rp.policies.Serve(m, w, r, next)
+	return rp.state.policies.Serve(m, w, r, next)
 }
-
-var errStopped = errors.New("the rehearsal stops here")
-
-// replayProxy replaces the proxy. It sends nothing and returns the recorded response.
-type replayProxy struct {
-	outcome   *outcome
-	recording *recording
-	run       *rehearsal.Run
-	baseline  *outcome // of the live table; nil in its own replay
-}
-
-// Forward implements [upstream.Forwarder].
-func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
-	x := upstream.ExchangeFrom(r.Context())
-	p.outcome.upstream = strings.Join(x.Upstreams(), ", ")
-	attempt := r.WithContext(r.Context())
-	attempt.Header = proxy.UpstreamHeader(r)
-	res, err := x.Replay(attempt, func(out *http.Request) (*http.Response, error) { //nolint:bodyclose // it is in memory
-		res, err := p.respond(x, out)
-		if res == nil && err == nil {
-			p.outcome.stopped, p.outcome.response = true, newResponseRecorder(w.Header()).parts()
-			return nil, errStopped
-		}
-		return res, err
-	})
-	if err != nil {
-		return err
-	}
-	if body, raw := res.Body.(*replayBody); raw && !body.complete {
-		res.Body = http.NoBody // no hook replaced it, so it is the same in both runs
-	}
-	return proxy.WriteResponse(w, res)
-}
-
-// respond notes the upstream request, and returns the recorded result. Both results are nil if that does not apply to it.
-func (p *replayProxy) respond(x *upstream.Exchange, out *http.Request) (*http.Response, error) {
-	p.outcome.sent, p.outcome.form = sentParts(out), formOf(out)
-	settings, err := x.Settings()
-	if err != nil {
-		p.run.Undecided("the settings of the service cannot be compared")
-	}
-	for name, value := range settings {
-		p.outcome.sent["service "+name] = value
-	}
-	if p.baseline != nil && (p.baseline.upstream != p.outcome.upstream || !maps.Equal(p.baseline.sent, p.outcome.sent)) {
-		return nil, nil
-	}
-	res, failure := p.recording.replayResponse(p.run, out)
-	if p.baseline != nil && res != nil && !p.baseline.form.satisfies(res, p.outcome.form) {
-		p.run.Undecided("a changed module reads responses, and this one has no body, is partial, or has an unsupported encoding")
-		return nil, nil
-	}
-	return res, failure
-}
-
-var _ upstream.Forwarder = (*replayProxy)(nil)

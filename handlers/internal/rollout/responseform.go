@@ -26,11 +26,6 @@ func formOf(r *http.Request) responseForm {
 	return form
 }
 
-// isFormHeader reports whether a request header belongs to the [responseForm].
-func isFormHeader(name string) bool {
-	return name == "Accept-Encoding" || slices.Contains(partialHeaders[:], name)
-}
-
 // satisfies reports whether res, the response to a request of form f, is also valid for a request of form wanted.
 func (f responseForm) satisfies(res *http.Response, wanted responseForm) bool {
 	switch res.StatusCode {

@@ -5,6 +5,7 @@ package rollout
 import (
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
@@ -158,15 +159,16 @@ func (req *Request) rehearse(status int, live *request.State) bool {
 	if tally.Touched(); req.recording == nil || req.env.Gateway.Table().Candidate(id) == nil {
 		return false
 	}
+	req.recording.ended = time.Now()
 	if extra := live.PeekExtra(); extra != nil {
 		req.recording.failedOver = extra.FailedOver
 	}
 	rehearser := req.env.Gateway.Rehearser(id)
 	state := req.env.Queue.stateOf(id, req.env.Chains, rehearser)
 	c := &comparison{
-		replayer:  replayer{rehearser, state.policies, req.candidate},
+		replayer:  replayer{rehearser, state, req.candidate},
 		recording: req.recording, live: req.live, next: req.next, table: req.env.Table,
-		status: status, limited: live.Limited, state: state,
+		status: status,
 	}
 	return req.env.Queue.add(func() {
 		defer tally.End()

@@ -19,14 +19,18 @@ func (c *comparison) whyUndecided(live, next *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
 	cached := len(steps(c.live.Match, isCache)) > 0
 	switch {
+	case next.unfit:
+		return "the upstream request asks for another encoding, range or condition than the live response has"
 	case live.stopped != next.stopped:
 		return "the upstream's response is not known"
 	case !c.reproduced(live.status, cached):
 		return "the replay did not reproduce the live status"
 	case !sameCaching(c.live.Match, c.next.Match) && (cached || next.policy == "" || len(next.steps) > 0): // unless a policy rejects it anyway
 		return "the change alters the policy cache, which a rehearsal does not run"
-	case next.stopped && !c.limited && !c.sameResponsePath(next):
+	case next.stopped && !c.sameResponsePath(next):
 		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
+	case next.bodyless && !c.sameBodySteps(live, next):
+		return "a changed step may process a response body that was not read completely, or is larger than 256 KiB"
 	}
 	return ""
 }
@@ -39,7 +43,7 @@ func (c *comparison) reproduced(status int, cached bool) bool {
 	case http.StatusNotModified, http.StatusPartialContent, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable:
 		return cached // it derives these from a complete response
 	}
-	return c.limited // replays have their own counters
+	return false
 }
 
 // sameResponsePath reports whether the same response of the upstream would become the same response to the client.
@@ -50,6 +54,16 @@ func (c *comparison) sameResponsePath(next *outcome) bool {
 	}
 	return c.live.Match.SameCode(c.next.Match) && reflect.DeepEqual(steps(c.live.Match, editsResponses), steps(c.next.Match, editsResponses)) &&
 		!(c.next.Match.RunsScripts() && c.candidate.Overlay.ChangesAny(next.Namespace, "secret", "collection", "document", "service"))
+}
+
+// sameBodySteps reports whether the steps of both chains would do the same to a response body.
+func (c *comparison) sameBodySteps(live, next *outcome) bool {
+	mayEdit := func(s resource.Step) bool {
+		spec, ok := policy.Lookup(s.Policy)
+		return ok && (spec.Traits.Phase == policy.PhaseAny || spec.Traits.ReportsUsage)
+	}
+	return reflect.DeepEqual(steps(c.live.Match, mayEdit), steps(c.next.Match, mayEdit)) &&
+		(!live.stepNeeds.Whole && !next.stepNeeds.Whole || c.sameResponsePath(next))
 }
 
 // sameCaching reports whether two routes have the same caches, with the same steps behind them. A step that moves from

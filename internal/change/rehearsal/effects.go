@@ -17,6 +17,7 @@ type Start struct {
 	Seed string
 
 	values sync.Map
+	limits decisions
 }
 
 // StartKey is the context key of the [Start] of a live request that may be replayed.
@@ -24,7 +25,7 @@ type StartKey struct{}
 
 // With returns the context for the live request.
 func (s *Start) With(ctx context.Context) context.Context {
-	return context.WithValue(ctx, StartKey{}, s)
+	return context.WithValue(context.WithValue(ctx, runKey{}, s), StartKey{}, s)
 }
 
 // Saw records a value outside the store before the live request reads or changes it. The first one for a key counts.
@@ -45,6 +46,8 @@ type Effect struct {
 	Target string
 	// Value is compared as JSON.
 	Value any
+	// Setting marks an effect that neither clients nor stored data show.
+	Setting bool
 }
 
 // Did records an effect.

@@ -1,11 +1,16 @@
 package upstream
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -20,6 +25,9 @@ func (s *Service) ForReplay() *Service {
 		plain := *t
 		plain.auth = nil
 		configured.targets = append(configured.targets, &plain)
+	}
+	if !bytes.Contains(s.Resource.Proxy, []byte(`"selection_policy"`)) { // the order is irrelevant to round robin
+		slices.SortFunc(configured.targets, func(a, b *Target) int { return cmp.Compare(a.destination(), b.destination()) })
 	}
 	own.pool.Store(configured)
 	return &own
@@ -48,35 +56,66 @@ func (x *Exchange) Upstreams() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// Settings are the fields of the service that can change a response without showing in the request, by name. A field
-// that is added to services is among them unless it is excluded here.
-func (x *Exchange) Settings() (map[string]string, error) {
+// destination describes all of a target but its connections, its state, and the spelling of its URL.
+func (t *Target) destination() string {
+	plain := *t
+	plain.Transport, plain.Index, plain.url, plain.health, plain.baseline, plain.auth = TransportKey{}, 0, "", nil, nil, nil
+	plain.path = cmp.Or(plain.path, "/")
+	return fmt.Sprintf("%v", plain)
+}
+
+// HeaderTimeout returns how long one attempt may wait for the response header, or 0 for no limit.
+func (x *Exchange) HeaderTimeout() time.Duration {
+	attempt, total := x.timeouts.attempt, x.timeouts.total
+	if own := x.Service.settings.Transport.ResponseHeaderTimeout; own != nil {
+		attempt = time.Duration(*own)
+	}
+	return min(cmp.Or(attempt, total), cmp.Or(total, attempt))
+}
+
+// Settings returns by name what a replayed request does not show: the compiled targets, and the other fields of the service.
+// sending decides how requests are sent, and delivery how responses reach the client. A new field is included by default.
+func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	s := x.Service
-	var fields map[string]json.RawMessage
-	data, err := resource.Encode(s.Resource)
-	if err == nil {
-		err = json.Unmarshal(data, &fields)
-	}
-	all := map[string]string{}
-	for name, value := range fields {
-		all[name] = string(value)
-	}
-	for _, name := range [...]string{"name", "namespace", "tags", "use", "hideDGateHeaders", "disableQueryParams", "literalPaths", "urls", "proxy"} {
-		delete(all, name)
-	}
-	if proxy, ok := fields["proxy"]; ok {
-		all["proxy settings"] = string(proxy)
-	}
+	own := *s.Resource
+	own.Name, own.Namespace, own.Tags, own.Use = "", "", nil, nil                         // the replay shows their effects
+	own.HideDGateHeaders, own.DisableQueryParams, own.LiteralPaths = false, false, false  // likewise
+	own.URLs, own.HTTP2Only, own.TLSSkipVerify, own.ConnectTimeout = nil, false, false, 0 // the targets have them
 	if x.targets[0].Transport.Scripted {
-		delete(all, "credential")
-		delete(all, "clientCertificate")
-		return all, err
+		own.Credential, own.ClientCertificate = nil, ""
 	}
-	if len(s.Resource.URLs) > 1 { // the request shows only the first
-		all["urls"] = string(fields["urls"])
+	data, err := resource.Encode(&own)
+	sending, delivery = map[string]string{"service": string(data)}, map[string]string{}
+	err = cmp.Or(err, splitFields(sending, "service", sending), splitFields(sending, "service proxy", delivery), splitFields(delivery, "service proxy headers", delivery))
+	for _, name := range [...]string{"load_balancing", "health_checks", "transport", "headers request", "stream_close_delay"} {
+		if name = "service proxy " + name; delivery[name] != "" {
+			sending[name] = delivery[name]
+			delete(delivery, name)
+		}
 	}
-	if s.auth != nil && s.auth.overlay != nil && slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {
-		all["secret"] = "changed"
+	for _, t := range x.targets {
+		if len(x.targets) > 1 { // the request shows only the first
+			sending["service urls"] += t.destination()
+		}
+		for field, value := range reflect.ValueOf(t.Transport).Fields() {
+			if !value.IsZero() {
+				sending["connection setting "+field.Name] += fmt.Sprintln(t.Dial, value)
+			}
+		}
 	}
-	return all, err
+	if !x.targets[0].Transport.Scripted && s.auth != nil && s.auth.overlay != nil && slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {
+		sending["service secret"] = "changed"
+	}
+	return sending, delivery, err
+}
+
+// splitFields removes a JSON object from one map, and adds its fields to another.
+func splitFields(from map[string]string, name string, to map[string]string) error {
+	var fields map[string]json.RawMessage
+	err := json.Unmarshal([]byte(cmp.Or(from[name], "{}")), &fields)
+	delete(from, name)
+	for field, value := range fields {
+		to[name+" "+field] = string(value)
+	}
+	return err
 }

@@ -1,0 +1,138 @@
+package rollout
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/proxy"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+)
+
+var errStopped = errors.New("the rehearsal stops here")
+
+// replayProxy replaces the proxy. It sends nothing and returns the recorded response.
+type replayProxy struct {
+	outcome   *outcome
+	recording *recording
+	run       *rehearsal.Run
+	baseline  *outcome // of the live table; nil in its own replay
+	state     *rehearsalState
+	route     *gateway.Route
+	upload    *replayBody     // the client's body, or nil
+	begun     <-chan struct{} // closed when the client gets the first byte of a body
+}
+
+// Forward implements [upstream.Forwarder].
+func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
+	x := upstream.ExchangeFrom(r.Context())
+	p.outcome.upstream = strings.Join(x.Upstreams(), ", ")
+	attempt := r.WithContext(r.Context())
+	attempt.Header = proxy.UpstreamHeader(r)
+	res, err := x.Replay(attempt, func(out *http.Request) (*http.Response, error) { //nolint:bodyclose // it is in memory
+		p.note(x, out)
+		res, err := p.respond(out)
+		if res == nil && err == nil {
+			p.outcome.stopped, p.outcome.response = true, newResponseRecorder(w.Header()).parts()
+			return nil, errStopped
+		}
+		return res, err
+	})
+	if err != nil {
+		return err
+	}
+	if body, raw := res.Body.(*replayBody); raw && !body.complete {
+		res.Body, p.outcome.bodyless = http.NoBody, true // no hook of the route has replaced it
+	}
+	return proxy.WriteResponse(w, res)
+}
+
+// note adds the upstream request to the outcome.
+func (p *replayProxy) note(x *upstream.Exchange, out *http.Request) {
+	o := p.outcome
+	var err error
+	if o.sending, o.delivery, err = x.Settings(); err != nil {
+		p.run.Undecided("the settings of the service cannot be compared")
+	}
+	if client := p.recording.request; client.ContentLength < 0 && p.upload != nil && p.upload.read.Load() {
+		affected := o.sending
+		if isStream(client.Header) { // the client may wait for a response before it sends the rest
+			affected = o.delivery
+		}
+		affected["request buffering"] = "on"
+	}
+	o.head, o.timeout = out.Clone(out.Context()), x.HeaderTimeout()
+	if o.sending["request body"] = bodyDigest(out); o.sending["request body"] != "" {
+		delete(o.head.Header, "Content-Length") // it follows from the body
+	}
+}
+
+// respond returns the recorded result. Both results are nil if there is none for the request.
+func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
+	res, failure := p.recording.replayResponse(p.run, out)
+	if res == nil {
+		return nil, failure
+	}
+	waited, lasted := p.recording.timing()
+	if live, limit := p.baseline, p.outcome.timeout; live != nil {
+		if live.head == nil {
+			return nil, nil
+		}
+		if p.outcome.unfit = !formOf(live.head).satisfies(res, formOf(out)); p.outcome.unfit {
+			return nil, nil
+		}
+		if limit > 0 && waited > limit && (live.timeout == 0 || limit < live.timeout) {
+			return nil, httpmsg.Errorf(http.StatusGatewayTimeout, "the response took longer than the timeout of %s", limit)
+		}
+	}
+	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || res.ContentLength < 0 && lasted >= minStream) {
+		kind := streamKind{p.route, res.StatusCode, isStream(res.Header)}
+		body.atEnd = sync.OnceFunc(func() { p.outcome.buffered.Store(!p.delivered(kind)) })
+	}
+	return res, nil
+}
+
+const (
+	// minStream is how long a body of unknown length must take to count as a stream, whatever its type.
+	minStream = 100 * time.Millisecond
+	// streamWait is how long the end of a stream is delayed for a hook that passes it on, but reads ahead.
+	streamWait = 500 * time.Millisecond
+)
+
+// isStream reports whether the type of a message says that its parts are needed as they arrive.
+func isStream(h http.Header) bool {
+	return request.IsStream(h) || strings.HasPrefix(h.Get("Content-Type"), "application/grpc")
+}
+
+// streamKind groups the streams that hooks probably treat alike.
+type streamKind struct {
+	route  *gateway.Route
+	status int
+	typed  bool
+}
+
+// delivered reports whether the client gets a part of a stream that has not ended. To keep up with the traffic, it stops
+// waiting for a kind of stream once that was in vain.
+func (p *replayProxy) delivered(kind streamKind) bool {
+	if _, known := p.state.buffered.Load(kind); !known {
+		select {
+		case <-p.begun:
+		case <-time.After(streamWait):
+		}
+	}
+	select {
+	case <-p.begun:
+		return true
+	default:
+		p.state.buffered.Store(kind, true)
+		return false
+	}
+}
+
+var _ upstream.Forwarder = (*replayProxy)(nil)
