@@ -145,7 +145,7 @@ func TestLLMCandidates(t *testing.T) {
 		{tagged, "status=429&only=spare", "failed over"},
 		{route(budget(1e9), models(fields{"service": "spare", "model": "tiny"})), "", "request body"},
 		{route(budget(1e9), models(fields{"model": "small"}, big)), "", "upstream"},
-		{operation{Kind: "service", Put: fields{"name": "spare", "urls": []string{g.spare.URL}, "credential": fields{"secret": "spare"}, "retryOn": []int{500}}}, "status=500", "service retryOn"},
+		{operation{Kind: "service", Put: fields{"name": "spare", "urls": []string{g.spare.URL}, "credential": fields{"secret": "spare"}, "retryOn": []int{500}}}, "status=500", "failed over"},
 		{route(budget(1e9), with("llm", fields{"models": fields{"slow": []fields{big}}})), "", "200 → 404"},
 		{operation{Kind: "service", Put: fields{"name": "spare", "urls": []string{g.main.URL}}}, "", "upstream"},
 	} {

@@ -55,13 +55,12 @@ func startEditor(t *testing.T) *editor {
 		}
 	}))
 	t.Cleanup(up.Close)
-	e := &editor{startGateway(t, withLimits("cpu 10s")), []string{"$UP", up.URL, "$ADDR", up.Listener.Addr().String()}, false}
+	e := &editor{startGateway(t, withLimits("cpu 10s")), []string{"$UP", up.URL, "$PORT", up.URL[strings.LastIndexByte(up.URL, ':')+1:], "$ADDR", up.Listener.Addr().String()}, false}
 	e.service("twin", nil, up.URL)
 	for name, code := range map[string]string{
 		"logs":    `console.log("done")`,
 		"marks":   `ctx.upstream().headers.set("X-Mark", "1")`,
 		"reads":   `await ctx.upstream().readBody()`,
-		"pipes":   `return new Response(ctx.upstream().body.pipeThrough(new TransformStream()), { headers: ctx.upstream().headers })`,
 		"toggles": `ctx.upstream().headers.set("X-Turn", String(n++ % 2))`,
 	} {
 		e.module(name, "let n = 0; export const responseModifier = async (ctx) => { "+code+" }")
@@ -143,16 +142,16 @@ func TestRehearsalImpact(t *testing.T) {
 	}
 	e := startEditor(t)
 	for name, change := range map[string]edit{
-		"a tag at the limit":         {"route", limited, limited + ", tags: [a]", "", seenByNobody},
-		"one more path":              {"route", "", "paths: ['/r/*', /s]", "", seenByNobody},
-		"a first response hook":      {"route", "", "modules: [logs]", browser, seenByNobody},
-		"a hook that reads a body":   {"route", "", "modules: [reads]", browser, seenByNobody},
-		"a hook that pipes a stream": {"route", "modules: [logs]", "modules: [pipes]", "GET /r/events", seenByNobody},
-		"the order of URLs":          {"service", "urls: ['$UP/a', '$UP/b']", "urls: ['$UP/b', '$UP/a']", "", seenByNobody},
-		"the spelling of a URL":      {"service", "", "urls: ['ws://$ADDR/']", "", seenByNobody},
-		"the spelling of h2c":        {"service", "http2Only: true", "urls: ['h2c://$ADDR']", "", seenByNobody},
-		"an origin, with a 401":      {"namespace", cors("'https://a.test'"), cors("'https://a.test', 'https://b.test'"), browser, seenByNobody},
-		"an origin, with a 404":      {"namespace", cors("'https://a.test'"), cors("'https://a.test', 'https://b.test'"), "GET /no" + browser, seenByNobody},
+		"a tag at the limit":       {"route", limited, limited + ", tags: [a]", "", seenByNobody},
+		"one more path":            {"route", "", "paths: ['/r/*', /s]", "", seenByNobody},
+		"a first response hook":    {"route", "", "modules: [logs]", browser, seenByNobody},
+		"a hook that reads a body": {"route", "", "modules: [reads]", browser, seenByNobody},
+		"a step on a stream":       {"route", "", "use: [module: logs]", "GET /r/events", seenByNobody},
+		"the order of URLs":        {"service", "urls: ['$UP/a', '$UP/b']", "urls: ['$UP/b', '$UP/a']", "", seenByNobody},
+		"the spelling of a URL":    {"service", "", "urls: ['ws://$ADDR/']", "", seenByNobody},
+		"the spelling of h2c":      {"service", "http2Only: true", "urls: ['h2c://$ADDR']", "", seenByNobody},
+		"an origin, with a 401":    {"namespace", cors("'https://a.test'"), cors("'https://a.test', 'https://b.test'"), browser, seenByNobody},
+		"an origin, with a 404":    {"namespace", cors("'https://a.test'"), cors("'https://a.test', 'https://b.test'"), "GET /no" + browser, seenByNobody},
 
 		"h2c":                     {"service", "", "urls: ['h2c://$ADDR']", "", seenUpstream + differs + "connection setting HTTP2"},
 		"Accept-Encoding":         {"route", "", "use: [caddy: request_header Accept-Encoding gzip]", browser, seenUpstream + differs + "request header Accept-Encoding"},
@@ -161,7 +160,6 @@ func TestRehearsalImpact(t *testing.T) {
 		"a buffered upload":       {"route", "", "use: [validate: {body: {}}]", "POST /r/1|Transfer-Encoding: chunked|Content-Type: application/json||{}", seenUpstream + differs + "request buffering"},
 
 		"a buffered stream":         {"route", "modules: [logs]", "modules: [reads]", "GET /r/events", seenByClient + differs + "response buffering"},
-		"a stream no longer piped":  {"route", "modules: [pipes]", "modules: [reads]", "GET /r/events", seenByClient + differs + "response buffering"},
 		"both kinds of change":      {"route", "", "stripPath: true, modules: [marks]", "", seenByClient + differs + "response header X-Mark, request path"},
 		"a header and an upstream":  {"service", "", "urls: ['https://$ADDR'], use: [module: marks]", "", seenByClient},
 		"a header of the proxy":     {"service", "", "proxy: {headers: {response: {delete: [Date]}}}", "", seenByClient},

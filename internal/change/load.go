@@ -2,6 +2,7 @@ package change
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -33,6 +34,8 @@ type Loaded struct {
 	// Recorded is false if some member cannot store the record yet. Except in mode [RecordOnly], all
 	// resources were applied then.
 	Recorded bool
+
+	withheld bool // whether the files have the changes of a canary that was not promoted
 }
 
 // maxLoads is how often a load is tried while other nodes load their files.
@@ -63,7 +66,13 @@ func (w *Writer) Load(ctx context.Context, node string, listed []Listed, mode Lo
 		if err := w.catchUp(ctx); err != nil {
 			return loaded, err
 		}
-		if loaded, err = w.load(ctx, node, listed, mode); resource.CodeOf(err) != resource.PreconditionFailed {
+		loaded, err = w.load(ctx, node, listed, mode)
+		switch code := resource.CodeOf(err); {
+		case code == resource.PreconditionFailed:
+		case loaded.withheld && mode == Edited && slices.Contains(ofState, code): // valid files must not keep the node from starting
+			loaded.Warnings = append(loaded.Warnings, "skipping the other edits too, which fail without those of the canary: "+err.Error())
+			return loaded, nil
+		default:
 			return loaded, err
 		}
 	}
@@ -108,7 +117,7 @@ func (w *Writer) load(ctx context.Context, node string, listed []Listed, mode Lo
 		records = l.records
 		if mode != RecordOnly {
 			changes, loaded.Skipped = l.split()
-			revived = l.revived
+			revived, loaded.withheld = l.revived, l.withholds
 		}
 	case mode != RecordOnly:
 		for _, one := range listed {

@@ -33,6 +33,7 @@ type loader struct {
 	items         []item
 	records       []state.Op
 	revived       []string // warnings about deleted credentials that are applied again, and about withheld resources
+	withholds     bool     // whether there are any
 }
 
 // item is the decision about one resource.

@@ -129,6 +129,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		all = append(append(all, kept[id]...), edited[id]...)
 	}
 	if all = l.withReferrers(all); len(all) > 0 {
+		l.withholds = true
 		l.revived = append(l.revived, fmt.Sprintf("skipping %s: the change is that of a canary that is running or was aborted; "+
 			"undo or fix it in the file, or force it with dgate-cli apply -f %s", itemNames(all), all[0].File))
 	}

@@ -120,3 +120,22 @@ func TestPromotionChecks(t *testing.T) {
 		}
 	}
 }
+
+// An edit that is valid only together with a withheld one does not keep the node from starting.
+func TestStartWithDependentEdit(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, state.FeatureLevel)
+	collection := func(typ string) resource.Object {
+		obj, err := resource.Decode(resource.MustKind("collection"), []byte(`{"name":"c","namespace":"default","schema":{"type":"`+typ+`"}}`), resource.Strict)
+		f.must(obj, err)
+		return obj
+	}
+	doc, err := resource.Decode(resource.MustKind("document"), []byte(`{"id":"d","collection":"c","namespace":"default","data":1}`), resource.Strict)
+	f.must(doc, err)
+	f.must(f.Apply(t.Context(), change.Change{Object: collection("string")}))
+	f.must(f.Try(t.Context(), &candidate.Record{Mode: candidate.Canary}, change.Change{Object: collection("number")}))
+	loaded, err := f.Load(t.Context(), "A", []change.Listed{{Object: collection("number")}, {Object: doc}}, change.Edited)
+	if err != nil || len(loaded.Warnings) != 2 || isStored(t, f.store, doc.Key()) {
+		t.Errorf("error %v, warnings %q", err, loaded.Warnings)
+	}
+}

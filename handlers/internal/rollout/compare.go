@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/internal/change"
@@ -32,7 +31,6 @@ type comparison struct {
 type rehearsalState struct {
 	policies *chain.Set         // the chains of both tables
 	limiter  *ratelimit.Limiter // for the limits that the live request has not met
-	buffered sync.Map           // the set of each streamKind that was found to be buffered
 }
 
 func newRehearsalState(live *chain.Set) *rehearsalState {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/net/http/httpguts"
 
@@ -64,20 +65,18 @@ func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 
 type responseRecorder struct {
 	httpwriter.Recorder
-	hash  hash.Hash     // of the body
-	begun chan struct{} // closed at its first byte
+	hash  hash.Hash   // of the body
+	begun atomic.Bool // set at its first byte
 }
 
 func newResponseRecorder(header http.Header) *responseRecorder {
 	sum := sha256.New()
-	return &responseRecorder{httpwriter.Recorder{Discard: httpwriter.Discard(header), Body: sum}, sum, make(chan struct{})}
+	return &responseRecorder{Recorder: httpwriter.Recorder{Discard: httpwriter.Discard(header), Body: sum}, hash: sum}
 }
 
 // Write implements [http.ResponseWriter].
 func (w *responseRecorder) Write(p []byte) (int, error) {
-	if w.Size == 0 && len(p) > 0 {
-		close(w.begun)
-	}
+	w.begun.Store(w.Size+len(p) > 0)
 	return w.Recorder.Write(p)
 }
 

@@ -95,7 +95,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	}
 	result.needs = result.stepNeeds
 	result.needs.Add(ctx, m.Route.Bundle)
-	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, state: rp.state, route: matched.Match.Route, begun: to.begun}
+	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, begun: &to.begun}
 	upstream.upload, _ = r.Body.(*replayBody)
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		if result.stopped { // a policy has taken that for a failure of the service

@@ -4,13 +4,12 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/proxy"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
-	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
@@ -22,11 +21,9 @@ type replayProxy struct {
 	outcome   *outcome
 	recording *recording
 	run       *rehearsal.Run
-	baseline  *outcome // of the live table; nil in its own replay
-	state     *rehearsalState
-	route     *gateway.Route
-	upload    *replayBody     // the client's body, or nil
-	begun     <-chan struct{} // closed when the client gets the first byte of a body
+	baseline  *outcome     // of the live table; nil in its own replay
+	upload    *replayBody  // the client's body, or nil
+	begun     *atomic.Bool // set when the client gets the first byte of a body
 }
 
 // Forward implements [upstream.Forwarder].
@@ -92,47 +89,17 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 		}
 	}
 	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || res.ContentLength < 0 && lasted >= minStream) {
-		kind := streamKind{p.route, res.StatusCode, isStream(res.Header)}
-		body.atEnd = sync.OnceFunc(func() { p.outcome.buffered.Store(!p.delivered(kind)) })
+		body.atEnd = func() { p.outcome.buffered.CompareAndSwap(false, !p.begun.Load()) }
 	}
 	return res, nil
 }
 
-const (
-	// minStream is how long a body of unknown length must take to count as a stream, whatever its type.
-	minStream = 100 * time.Millisecond
-	// streamWait is how long the end of a stream is delayed for a hook that passes it on, but reads ahead.
-	streamWait = 500 * time.Millisecond
-)
+// minStream is how long a body of unknown length must take to count as a stream, whatever its type.
+const minStream = 100 * time.Millisecond
 
 // isStream reports whether the type of a message says that its parts are needed as they arrive.
 func isStream(h http.Header) bool {
 	return request.IsStream(h) || strings.HasPrefix(h.Get("Content-Type"), "application/grpc")
-}
-
-// streamKind groups the streams that hooks probably treat alike.
-type streamKind struct {
-	route  *gateway.Route
-	status int
-	typed  bool
-}
-
-// delivered reports whether the client gets a part of a stream that has not ended. To keep up with the traffic, it stops
-// waiting for a kind of stream once that was in vain.
-func (p *replayProxy) delivered(kind streamKind) bool {
-	if _, known := p.state.buffered.Load(kind); !known {
-		select {
-		case <-p.begun:
-		case <-time.After(streamWait):
-		}
-	}
-	select {
-	case <-p.begun:
-		return true
-	default:
-		p.state.buffered.Store(kind, true)
-		return false
-	}
 }
 
 var _ upstream.Forwarder = (*replayProxy)(nil)
