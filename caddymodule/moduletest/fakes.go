@@ -187,7 +187,8 @@ func (f *fakes) call(r *http.Request, content []byte, done func(answered)) {
 				vm.ThrowType("the fake for %s must return a Response, got %s", u, native.TypeName(call.Argument(0)))
 			case a.Scripted():
 				body := newPipe()
-				done(answered{Answer: a, body: body})
+				head := &fetch.Answer{Status: a.Status, Header: a.Header.Clone()} // Pump may change a
+				done(answered{Answer: head, body: body})
 				return body.fill(vm, a)
 			case a.Body == nil:
 				done(answered{Answer: a})

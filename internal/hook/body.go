@@ -25,6 +25,17 @@ var ErrBodyTooLarge error = &js.LimitError{Kind: js.Body, Message: "body is larg
 // script's fault.
 var ErrRequestBody = errors.New("the request's body cannot be read")
 
+var errBodySent = &js.TypeError{Message: "the request's body has already been passed on: read it in requestModifier first"}
+
+// PassBody is called before the request goes to an upstream or another handler, if a hook may follow. That hook must
+// not take the rest of the body for the whole, which without a length needs a record of the reads.
+func (s *Scope) PassBody() {
+	if r := s.r; r.ContentLength < 0 && r.Body != nil && !s.body.loaded && !httpmsg.Connects(r) {
+		s.upload = newUpload(r.Body)
+		r.Body = s.upload
+	}
+}
+
 // brokenRequestError wraps both ErrRequestBody and the underlying error.
 type brokenRequestError struct{ err error }
 
@@ -72,6 +83,10 @@ func (b *requestBody) load(f *frame) {
 		b.loaded = true
 		return
 	}
+	if u := f.s.upload; u != nil && (u.touched.Load() || u.work != nil) {
+		b.err = errBodySent
+		return
+	}
 	limit := f.s.info.MaxBody
 	if limit > 0 && r.ContentLength > limit {
 		b.err = tooLarge("request", limit)
@@ -99,6 +114,10 @@ func (b *requestBody) load(f *frame) {
 			r.Body = failedBody{src, b.err} // the goroutine still reads from src
 		}
 	})
+	short := b.err == nil && int64(len(b.data)) < size || errors.Is(b.err, http.ErrBodyReadAfterClose)
+	if short && (f.hook == ResponseModifier || f.hook == ErrorHandler) {
+		b.err = errBodySent
+	}
 	switch {
 	case b.err == nil:
 		r.Body = replay{bytes.NewReader(b.data), src} // encoded as the client has sent it

@@ -19,8 +19,8 @@ type frame struct {
 
 	hook   int
 	loops  []string
-	late   *late      // the hook's background work, or nil
-	pumped goja.Value // the promise of a body that the script is still generating, or nil
+	late   *late   // the hook's background work, or nil
+	pumped *pumped // or nil
 	// up is the upstream response while responseModifier runs, and nil otherwise.
 	up *upstream
 
@@ -59,6 +59,19 @@ func (f *frame) Namespace() string {
 // Loops returns the request's CDN-Loop header as of the start of the hook. It is saved because background work must
 // not access the request.
 func (f *frame) Loops() []string { return f.loops }
+
+// shared is the scope of code that an earlier request has left on the VM. It may use fetch and the namespace's data,
+// because the running hook may be waiting for it, but it cannot reach the request.
+type shared struct{ f *frame }
+
+// Shared implements [js.SharedScope].
+func (f *frame) Shared() any { return shared{f} }
+
+// Namespace is that of the running hook, since a VM serves only one.
+func (s shared) Namespace() string { return s.f.Namespace() }
+
+// Loops is that of the running hook.
+func (s shared) Loops() []string { return s.f.loops }
 
 // Check implements headers.Guard. It throws unless f is its VM's current frame and the request is still available.
 func (f *frame) Check() {

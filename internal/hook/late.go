@@ -59,7 +59,7 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// whenGone calls fn if the client disconnects before it gets its response. fn notifies the script, which is then left
+// whenGone calls fn if the client disconnects before it has its whole response. fn notifies the script, which is then left
 // to end by itself.
 func (l *late) whenGone(fn func()) {
 	if l.begun() {
@@ -101,6 +101,7 @@ func (l *late) leave(r *js.Run, err error) bool {
 	switch js.KindOf(err) {
 	case 0, js.Throw, js.Reject:
 		l.run, l.f.s.late = r, l
+		l.f.keepUpload(err != nil)
 		return true
 	}
 	l.f.vm.Logger().Warn("ctx.waitUntil tasks were canceled because the hook exceeded a limit")

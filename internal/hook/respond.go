@@ -3,7 +3,7 @@ package hook
 import (
 	"bytes"
 	"errors"
-	"io"
+	"maps"
 	"net/http"
 	"strconv"
 
@@ -13,8 +13,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
+var errUpgrade = errors.New("the response has the status 101, but the request is not a WebSocket handshake for this hook")
+
 // respond sends v if it is a Response. A script-generated body is pumped before the hook ends, and the header waits
-// for its first chunk, so that an earlier error fails the hook and can get a proper error response. Any other body is
+// for its first chunk, so that an earlier error fails the hook and can get a proper error response. Any other response is
 // left to SendRest.
 func (f *frame) respond(v goja.Value) error {
 	s := f.s
@@ -31,6 +33,32 @@ func (f *frame) respond(v goja.Value) error {
 		}
 		return errors.New("the hook returned a response after it had sent one")
 	}
+	if a.Socket != nil && !f.MayUpgrade() {
+		return errUpgrade
+	}
+	s.status = a.Status
+	switch {
+	case !a.Scripted():
+		s.addHeader(a)
+		s.wrote, s.rest = true, a
+	case s.r.Method != http.MethodHead && bodyAllowed(a.Status):
+		f.pumped = &pumped{a, a.Pump(f.vm, func(data []byte) error { return f.piece(a, data) })}
+	default:
+		a.Cancel(f.vm)
+		s.addHeader(a)
+		s.writeHead(a.Status, -1)
+	}
+	return nil
+}
+
+// pumped is a response whose body the script is still generating.
+type pumped struct {
+	answer *fetch.Answer
+	sent   goja.Value // a promise
+}
+
+// addHeader adds the headers of a Response to those that were set before.
+func (s *Scope) addHeader(a *fetch.Answer) {
 	h := s.w.Header()
 	for name, values := range a.Header {
 		if name == "Set-Cookie" {
@@ -38,17 +66,14 @@ func (f *frame) respond(v goja.Value) error {
 		}
 		h[name] = values
 	}
-	s.status = a.Status
-	switch {
-	case a.Body != nil:
-		s.writeHead(a.Status, a.Size)
-		s.rest = &rest{a.Body, a.Size}
-	case a.Scripted() && s.r.Method != http.MethodHead && bodyAllowed(a.Status):
-		f.pumped = a.Pump(f.vm, f.piece)
-	default:
-		s.writeHead(a.Status, -1)
+}
+
+// beginStream sends the header of a script-generated response, once.
+func (s *Scope) beginStream(a *fetch.Answer) {
+	if !s.wrote {
+		s.addHeader(a)
+		s.writeHead(s.status, a.Size)
 	}
-	return nil
 }
 
 // warnUnused logs a warning, once per VM, if requestHandler sent nothing and returned a value that is not a Response,
@@ -65,22 +90,30 @@ func (f *frame) warnUnused(v goja.Value) {
 // pump waits until a script-generated body has been sent. It returns an error only if nothing was sent yet; later
 // errors are reported by SendRest, since the hook itself has succeeded.
 func (f *frame) pump(r *js.Run) error {
-	_, err := r.Await(f.pumped)
+	_, err := r.Await(f.pumped.sent)
+	a := f.pumped.answer
 	f.pumped = nil
 	switch {
 	case err == nil:
-		f.s.writeHeader(http.StatusOK) // in case the body was empty
+		f.s.beginStream(a) // in case the body was empty
 	case !f.s.wrote:
 		return err
 	default:
 		f.s.broken = err
+		if l := f.late; l != nil && len(l.promises) == 0 {
+			l.end() // the source must not go on in its timers
+		}
 	}
 	return nil
 }
 
 // piece writes and flushes one chunk of a script-generated body.
-func (f *frame) piece(data []byte) error {
-	f.s.writeHeader(http.StatusOK)
+func (f *frame) piece(a *fetch.Answer, data []byte) error {
+	if !f.s.wrote && f.late != nil && f.late.cancel != nil {
+		settle := js.Subscribe(f.vm)
+		f.late.whenGone(func() { settle(func() { a.Cancel(f.vm) }) })
+	}
+	f.s.beginStream(a)
 	var err error
 	f.vm.Blocking(func() {
 		if _, err = f.s.w.Write(data); err == nil {
@@ -92,30 +125,6 @@ func (f *frame) piece(data []byte) error {
 	}
 	if errors.Is(err, http.ErrBodyNotAllowed) {
 		return nil
-	}
-	return err
-}
-
-// SendRest sends the body of a returned Response, if that needs no script. It is called last, after the VM has been
-// released, and may block for as long as the client and the body's source take. An error means that the client
-// received a truncated response; this includes script-generated bodies.
-func (s *Scope) SendRest() error {
-	if s.rest == nil {
-		return s.broken
-	}
-	rest := s.rest
-	s.rest = nil
-	defer func() { _ = rest.body.Close() }() // Read reports the errors that matter
-	var to io.Writer = s.w
-	if rest.size < 0 {
-		to = Flushing{s.w}
-	}
-	n, err := io.Copy(to, rest.body)
-	switch {
-	case errors.Is(err, http.ErrBodyNotAllowed): // the status or method allows no body
-		return nil
-	case err == nil && n < rest.size && s.r.Method != http.MethodHead:
-		return io.ErrUnexpectedEOF
 	}
 	return err
 }
@@ -137,13 +146,16 @@ func (f Flushing) Write(p []byte) (int, error) {
 func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	var a *fetch.Answer
 	var made bytes.Buffer
-	var pumped goja.Value
+	var sent goja.Value
 	err := run.Do(func() error {
 		var err error
-		a, err = fetch.AnswerOf(f.s.r.Context(), v)
+		a, err = fetch.AnswerOf(f.s.r.Context(), v, up.encoding...)
 		f.vm.Must(err)
+		if a != nil && a.Socket != nil {
+			f.vm.Throw(errUpgrade)
+		}
 		if a != nil && a.Scripted() {
-			pumped = a.Pump(f.vm, func(data []byte) error {
+			sent = a.Pump(f.vm, func(data []byte) error {
 				if up.limit > 0 && int64(made.Len()+len(data)) > up.limit {
 					return tooLarge("response", up.limit)
 				}
@@ -156,8 +168,8 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	if a == nil || err != nil {
 		return err
 	}
-	if pumped != nil {
-		if _, err := run.Await(pumped); err != nil {
+	if sent != nil {
+		if _, err := run.Await(sent); err != nil {
 			return err
 		}
 	}
@@ -166,13 +178,12 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	if up.keep != nil {
 		up.keep(h)
 	}
-	for name, values := range a.Header {
-		if name != "Content-Encoding" || up.encoding == nil { // a value copied from the upstream's headers no longer applies
-			h[name] = values
-		}
-	}
+	maps.Copy(h, a.Header)
 	up.setStatus(a.Status)
 	up.replace(made.Bytes())
+	if coding := a.Header["Content-Encoding"]; coding != nil { // replace has removed it
+		h["Content-Encoding"] = coding
+	}
 	up.stream = a.Body
 	if a.Body != nil {
 		up.resp.ContentLength = a.Size

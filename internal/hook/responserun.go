@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/dop251/goja"
@@ -104,6 +105,9 @@ func (r *ResponseRun) Finish() error {
 	err = f.end(r.run, err)
 	f.late.answered()
 	f.up = nil
+	if r.WantsBody() {
+		r.Refuse(errors.New("it was sent to the client when the hook ended: await it in the hook"))
+	}
 	if err == nil {
 		r.up.finish()
 		if up := r.up; up.src == nil && !r.delivered && !up.wrote && up.resp.Body != http.NoBody {

@@ -153,9 +153,6 @@ func (f *frame) end(r *js.Run, err error) error {
 	if f.late.leave(r, err) {
 		return err
 	}
-	if err == nil && f.c.fetches.For(f.vm.Call()) && f.s.r.Context().Err() == nil {
-		f.c.warnCut()
-	}
 	r.End()
 	headers.Forget(f.vm)
 	return err

@@ -3,10 +3,10 @@ package hook
 import (
 	"cmp"
 	"crypto/rand"
-	"io"
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
 // Scope is the scripts' view of one request. It is created once per request, may run on several VMs in turn, and is
@@ -16,9 +16,10 @@ type Scope struct {
 	r    *http.Request
 	info Info
 
-	status int   // what response.status() chose, 0 if nothing
-	rest   *rest // the unsent response body, or nil
-	broken error // see Broken
+	status int           // what response.status() chose, 0 if nothing
+	rest   *fetch.Answer // the unsent response, or nil
+	upload *upload       // the request body, once a Worker or the next handler may read it; or nil
+	broken error         // see Broken
 	body   requestBody
 	query  *pairs
 
@@ -36,12 +37,6 @@ type Scope struct {
 	frame *frame
 	first frame
 	late  *late // the last hook's background work, or nil
-}
-
-// rest is a response body that has yet to be sent.
-type rest struct {
-	body io.ReadCloser
-	size int64 // -1 if it is not known
 }
 
 // NewScope returns the Scope for a request. Responses are written to w, and scripts modify r in place.

@@ -4,7 +4,6 @@ import (
 	"github.com/dop251/goja"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
-	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
@@ -21,9 +20,7 @@ type vmCache struct {
 
 	ctx, request, response, upstream, query, record members
 
-	fetches *fetch.Waiting
-	warned  bool // warnCut has logged its warning
-	unused  bool // warnUnused has logged its warning
+	unused bool // warnUnused has logged its warning
 
 	empty           goja.Value
 	queryProto      *goja.Object // adds Symbol.iterator, which dynamic objects cannot have themselves
@@ -46,7 +43,6 @@ func newVMCache(vm *js.VM) any {
 		upstream: members{Table: upstreamMethods},
 		query:    members{Table: queryMethods},
 		record:   members{Table: recordMethods},
-		fetches:  fetch.WaitingOf(vm),
 		empty:    rt.ToValue(""),
 	}
 }
@@ -58,14 +54,6 @@ func (c *vmCache) current() *frame {
 		c.vm.ThrowType("request is finished")
 	}
 	return f
-}
-
-// warnCut logs a warning, once per VM, that a hook ended before a fetch that it did not await.
-func (c *vmCache) warnCut() {
-	if !c.warned {
-		c.warned = true
-		c.vm.Logger().Warn("a fetch was canceled because the hook ended first: await it, or pass it to ctx.waitUntil")
-	}
 }
 
 // str returns a JavaScript string. The empty string is cached.

@@ -37,12 +37,14 @@ func (f *frame) webRequest() *goja.Object {
 		Method: httpmsg.Method(r), URL: &u, Header: r.Header, Host: r.Host, Size: r.ContentLength,
 		Leaves: f.late.whenGone,
 	}
-	if r.Body != nil && r.Body != http.NoBody && !httpmsg.Connects(r) {
-		body := io.Reader(r.Body)
-		if list, err := codingsOf(r.Header["Content-Encoding"]); err == nil && len(list) > 0 {
-			for _, name := range list {
-				body = &decoding{body, name}
-			}
+	if httpmsg.Connects(r) {
+		init.Header = handshakeHeader(r.Header)
+	} else if r.Body != nil && r.Body != http.NoBody {
+		f.s.upload = newUpload(r.Body)
+		f.s.upload.arrived.Store(r.ContentLength == 0) // over HTTP/2, every request has a Body
+		body := io.Reader(f.s.upload)
+		if list, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(list) > 0 {
+			body = fetch.Decode(body, list...)
 			init.Size, init.Header = -1, r.Header.Clone()
 			dropEncoded(init.Header)
 			delete(init.Header, "Content-Length")
@@ -93,5 +95,8 @@ type secretsKey struct{}
 // hasEnv reports whether the running hook gets env. Others see no secrets in process.env, whatever the VM ran before.
 func (c *vmCache) hasEnv() bool {
 	f, ok := c.vm.Scope().(*frame)
+	if s, earlier := c.vm.Scope().(shared); earlier {
+		f, ok = s.f, true
+	}
 	return ok && f.Namespace() != "" && (f.hook == Scheduled || f.hook == RequestHandler && c.vm.Member(RequestHandler))
 }

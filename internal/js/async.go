@@ -18,16 +18,25 @@ var errAsync = &RangeError{fmt.Sprintf("more than %d concurrent operations: awai
 
 // Async runs work on a new goroutine with the call's context and returns a promise. When work returns, the promise is
 // fulfilled on the event loop with convert(v), or rejected with the error; a panic in work also rejects it. If the call
-// ends first, the context is canceled and the result dropped. A rejection has the source position of the call to Async.
+// ends first, the context is canceled and the VM retired. A rejection has the source position of the call to Async.
 // If the call already has too many pending operations, the promise is rejected at once.
 func Async[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) goja.Value {
+	return async(vm, (*VM).Pending, work, convert)
+}
+
+// AsyncEvent is like [Async] for work that waits for an event; see [Subscribe].
+func AsyncEvent[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) goja.Value {
+	return async(vm, Subscribe, work, convert)
+}
+
+func async[T any](vm *VM, reserve func(*VM) func(func()), work func(context.Context) (T, error), convert func(*VM, T) goja.Value) goja.Value {
 	p, resolve, reject := vm.NewPromise()
 	if vm.loop.pending >= maxAsync {
 		reject(vm.Error(errAsync))
 		return p
 	}
 	caller := vm.caller()
-	settle := vm.Pending()
+	settle := reserve(vm)
 	ctx := vm.Context()
 	go func() {
 		v, err := recovered(ctx, work)

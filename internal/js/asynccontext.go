@@ -90,6 +90,9 @@ func (t *asyncTracker) Grab() any {
 		}
 		value = c.current
 	}
+	if t.foreign && t.loop.timers.resumed { // what an earlier call's timer starts stays apart from this call
+		return &callToken{}
+	}
 	if t.token == nil || t.token.call != t.call || t.token.context != value {
 		t.token = &callToken{call: t.call, context: value}
 	}

@@ -16,8 +16,6 @@ const (
 	maxQueueWait = 10 * time.Second
 	// maxTurn is the time after which a turn expires, so that runaway scripts cannot block all large bodies.
 	maxTurn = 5 * time.Second
-	// heapPerByte is the increase in a call's heap limit for each byte of a large body.
-	heapPerByte = 64
 )
 
 // Cancellation causes for a call that has waited too long.
@@ -94,6 +92,7 @@ func (vm *VM) Bodies() *Bodies {
 // counts nothing.
 func (vm *VM) BodiesFor(size int64) *Bodies {
 	if size >= 0 && size <= smallBody {
+		vm.slot.allow(size)
 		return nil
 	}
 	return vm.Bodies()
@@ -196,12 +195,15 @@ func (b *Bodies) release() {
 // It reports false if the call has ended instead. The script is then interrupted.
 func (vm *VM) admit() bool {
 	b := vm.bodies
-	if b == nil || !b.fresh.Swap(false) {
+	if b == nil {
+		return true
+	}
+	vm.slot.allow(min(b.size.Load(), b.budget.full))
+	if !b.fresh.Swap(false) {
 		return true
 	}
 	vm.slot.leave()
 	b.trim()
-	vm.slot.allowance = (min(b.size.Load(), b.budget.full) + 1<<20 - 1) >> 20
 	vm.slot.growth.chargeBodies(uint64(b.size.Load()))
 	if vm.turn == nil && b.ctx.Err() == nil && b.acquire(vm.engine.turns, 1, errNoTurn) {
 		turns := vm.engine.turns

@@ -166,9 +166,9 @@ func TestAllowanceForBodies(t *testing.T) {
 	compute := func(vm *VM) { cpu, heap = vm.slot.cpuLimit(), vm.slot.heapLimit() }
 	const code = `export async function requestHandler(size, times) { while (times--) await read(size); compute() }`
 	withBodies(t, Limits{}, code, compute, func(t *testing.T, _ *Engine, call func(...int) error) {
-		for _, tt := range []struct{ size, times, want int }{{3 * mib, 1, 3}, {smallBody, 1, 0}, {smallBody + 1, 1, 1}, {4 * mib, 5, 10}, {0, 0, 0}} {
+		for _, tt := range []struct{ size, times, cpu, want int }{{3 * mib, 1, 192, 3}, {smallBody, 1, 4, 0}, {smallBody + 1, 1, 4, 1}, {4 * mib, 5, 640, 10}, {0, 0, 0, 0}} {
 			err := call(tt.size, tt.times)
-			if err != nil || cpu != time.Duration(1+tt.want)*time.Hour || heap != DefaultHeap+uint64(tt.want)*heapPerByte*mib {
+			if err != nil || cpu != time.Duration(1+tt.cpu)*time.Hour || heap != DefaultHeap+uint64(tt.want)*heapPerByte*mib {
 				t.Errorf("%d bytes, %d times: cpu %s, heap %d MiB, error %v", tt.size, tt.times, cpu, heap>>20, err)
 			}
 		}
@@ -178,7 +178,37 @@ func TestAllowanceForBodies(t *testing.T) {
 // A runaway script is still stopped after it has read a large body.
 func TestAllowanceIsFinite(t *testing.T) {
 	res := call(t, bodyEngine(nil), Limits{CPU: 50 * time.Millisecond}, ts(`export function requestHandler() { readSync(100000); for (;;); }`))
-	if res.err == nil || !strings.Contains(res.err.Message, "CPU limit of 50ms, raised to 100ms") {
+	if res.err == nil || !strings.Contains(res.err.Message, "CPU limit of 50ms, raised to 350ms") {
 		t.Errorf("got %v", res.err)
+	}
+}
+
+// The chunks of streams raise the CPU limit up to a bound, and only until it restarts.
+func TestAllowanceForStreams(t *testing.T) {
+	var got [3]time.Duration
+	compute := func(vm *VM) {
+		for i, chunks := range []int{300, 1_000_000} {
+			for range chunks {
+				ChunkTransformed(vm)
+			}
+			got[i] = vm.slot.cpuLimit() / time.Hour
+		}
+		ChunkReceived(vm, 32<<10)
+		got[2] = vm.slot.cpuLimit() / time.Hour
+	}
+	withBodies(t, Limits{}, `export function requestHandler() { compute() }`, compute, func(t *testing.T, _ *Engine, call func(...int) error) {
+		if err := call(); err != nil || got != [...]time.Duration{4, 31, 6} {
+			t.Errorf("multiples of the limit: %d, error %v", got, err)
+		}
+	})
+}
+
+func TestAllowanceNeedsSpareMemory(t *testing.T) {
+	s := slot{dog: &watchdog{spare: 1000 * mib}, heap: DefaultHeap}
+	s.allow(2 * mib)
+	for used, want := range map[uint64]uint64{999: 256 + 2*384, 1000: 256 + 2*64} {
+		if s.dog.objects.Store(used * mib); s.heapLimit() != want*mib {
+			t.Errorf("with a heap of %d MiB: a limit of %d MiB, want %d", used, s.heapLimit()>>20, want)
+		}
 	}
 }

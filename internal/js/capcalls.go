@@ -37,7 +37,7 @@ func newReflect(vm *VM) goja.Value {
 		vm.checkReceiver(call.Argument(0), call.Argument(1))
 		vm.checkArguments(call.Argument(2))
 	})
-	_ = vm.limit(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(1)) })
+	_ = vm.limit(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(0), call.Argument(1)) })
 	_ = vm.limit(obj, "ownKeys", vm.revealAll)
 	_ = vm.limit(obj, "getOwnPropertyDescriptor", vm.revealOne)
 	_ = vm.skipLazyBuiltins(obj, "getPrototypeOf")
@@ -74,24 +74,43 @@ func newProxy(vm *VM) goja.Value {
 	return vm.builtin("Proxy")
 }
 
-// capPrototypes keeps proxies out of the prototype chains of existing objects. A proxy whose target or handler inherits
-// from it would recurse forever on a property lookup, without running any JavaScript.
+// capPrototypes adds checkPrototype to the setter of __proto__.
 func (vm *VM) capPrototypes() error {
 	object := vm.builtin("Object")
 	proto := object.Get("prototype").(*goja.Object)
 	describe := native(object.Get("getOwnPropertyDescriptor"))
 	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue("__proto__")}}).(*goja.Object)
-	if err := vm.limit(accessor, "set", func(_ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(0)) }); err != nil {
+	if err := vm.limit(accessor, "set", func(_ string, call *goja.FunctionCall) { vm.checkPrototype(call.This, call.Argument(0)) }); err != nil {
 		return err
 	}
 	return proto.DefineAccessorProperty("__proto__", accessor.Get("get"), accessor.Get("set"), goja.FLAG_TRUE, goja.FLAG_FALSE)
 }
 
-// checkPrototype throws if v is a proxy or inherits from one.
-func (vm *VM) checkPrototype(v goja.Value) {
-	for obj, _ := v.(*goja.Object); obj != nil; obj = obj.Prototype() {
-		if obj.ExportType() == proxyType {
-			vm.ThrowType("cannot set a proxy as the prototype of an existing object")
+// checkPrototype throws if a lookup in proto can lead back to v through the target or the handler of a proxy. It would
+// recurse forever without running any JavaScript. goja itself rejects only the cycles without a proxy.
+func (vm *VM) checkPrototype(v, proto goja.Value) {
+	first, _ := proto.(*goja.Object)
+	for first != nil && first.ExportType() != proxyType {
+		first = first.Prototype()
+	}
+	changed, _ := v.(*goja.Object)
+	for changed != nil && changed.ExportType() == proxyType {
+		p, _ := proxyOf(changed)
+		changed = p.Target()
+	}
+	seen := map[*goja.Object]bool{}
+	for todo := []*goja.Object{first}; len(todo) > 0; todo = todo[1:] {
+		obj := todo[0]
+		if vm.checkpoint(); obj == nil || seen[obj] {
+			continue
+		}
+		if seen[obj] = true; obj == changed {
+			vm.ThrowType("cyclic prototype: the target or handler of a proxy cannot inherit from that proxy")
+		}
+		if p, ok := proxyOf(obj); ok {
+			todo = append(todo, p.Target(), p.Handler())
+		} else {
+			todo = append(todo, obj.Prototype())
 		}
 	}
 }

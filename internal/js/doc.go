@@ -3,8 +3,8 @@
 //
 // [Engine.Compile] builds a program with package compiler and runs its top level once. [Engine.NewPool] creates a pool
 // that provides a [VM] for each call. [VM.Start] runs a hook on the caller's goroutine until it settles or has to wait;
-// [Run.Resume] and [Run.Wait] continue it; [Run.End] cancels any remaining work. A script has no goroutine of its own,
-// except for asynchronous Go work that it has started.
+// [Run.Resume] and [Run.Wait] continue it; [Run.End] cancels any remaining work (leftover.go). A script has no
+// goroutine of its own, except for asynchronous Go work that it has started.
 //
 // # Limits
 //

@@ -95,15 +95,15 @@ func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
 	switch kind {
 	case CPU:
 		e.Message = fmt.Sprintf("exceeded the CPU limit of %s", vm.slot.cpu)
-		if vm.slot.allowance > 0 {
-			e.Message += fmt.Sprintf(", raised to %s for a large body", vm.slot.cpuLimit())
+		if vm.slot.cpuLimit() > vm.slot.cpu {
+			e.Message += fmt.Sprintf(", raised to %s for a large body or a stream", vm.slot.cpuLimit())
 		}
 		if vm.exceeded != "" {
 			e.Message = "a regular expression match exceeded " + vm.exceeded
 		}
 	case Heap:
 		e.Message = fmt.Sprintf("exceeded the heap limit of %d MiB", vm.limits.Heap>>20)
-		if vm.slot.allowance > 0 {
+		if vm.slot.heapLimit() > vm.slot.heap {
 			e.Message += fmt.Sprintf(", raised to %d MiB for a large body", vm.slot.heapLimit()>>20)
 		}
 	case Busy:

@@ -74,8 +74,9 @@ var builtinLimits = map[string][]builtinLimit{
 			if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
 				vm.capLength(name, obj)
 			}
-		}, "copyWithin", "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "includes",
-			"indexOf", "lastIndexOf", "reduce", "reduceRight", "reverse", "shift", "slice", "some", "splice", "unshift"),
+		}, "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "reduce", "reduceRight", "some"),
+		unproxied(true, "copyWithin", "reverse", "shift", "splice", "unshift"),
+		unproxied(false, "includes", "indexOf", "lastIndexOf", "slice"),
 	),
 	"Function.prototype": {
 		{"call", func(vm *VM, o *goja.Object, name string) error { return vm.limitDepth(o, name, vm.checkCall) }},
@@ -88,7 +89,7 @@ var builtinLimits = map[string][]builtinLimit{
 		checked((*VM).checkText, "keys", "entries", "values", "assign"),
 		checked((*VM).revealAll, "getOwnPropertyNames", "getOwnPropertyDescriptors", "freeze", "seal", "preventExtensions"),
 		checked((*VM).revealOne, "getOwnPropertyDescriptor", "hasOwn"),
-		checked(func(vm *VM, _ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(1)) }, "setPrototypeOf"),
+		checked(func(vm *VM, _ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(0), call.Argument(1)) }, "setPrototypeOf"),
 	),
 	"Array": append(
 		checked(func(vm *VM, name string, call *goja.FunctionCall) { vm.capLength(name, call.Argument(0)) }, "from"),

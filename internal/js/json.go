@@ -33,6 +33,7 @@ func (vm *VM) ParseJSON(data []byte) (goja.Value, error) {
 // ParseBody is like ParseJSON for data that is never modified afterwards. Large lazy values reference it instead of
 // copying it.
 func (vm *VM) ParseBody(data []byte) (goja.Value, error) {
+	vm.slot.allow(min(int64(len(data)), smallBody)) // larger ones have been counted
 	return vm.parseData(data, lazySize, false)
 }
 

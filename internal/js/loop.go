@@ -21,6 +21,7 @@ type loop struct {
 	batch    []completion // taken from queue
 	head     int          // index of the next one in batch
 	pending  int          // reserved and not run yet
+	events   int          // those of pending that are from Subscribe
 	reserved bool         // whether this call has reserved any
 	timers   timers
 }
@@ -30,7 +31,7 @@ type completion func()
 // Pending reserves a completion: until settle is called, the running call
 // counts as waiting. settle must be called exactly once, from any goroutine;
 // fn then runs on the loop, where it may use the VM. If the call has ended by
-// then, fn is dropped. Calling Pending outside of a call panics.
+// then, fn is dropped and the VM retired. Calling Pending outside of a call panics.
 func (vm *VM) Pending() (settle func(fn func())) {
 	if !vm.active {
 		panic("js: Pending outside of a call")
@@ -58,6 +59,31 @@ func (vm *VM) Pending() (settle func(fn func())) {
 	}
 }
 
+// Subscribe is like [VM.Pending] for an event that need not occur, so a call may end without it.
+func Subscribe(vm *VM) (settle func(fn func())) {
+	pending := vm.Pending()
+	vm.loop.events++
+	return func(fn func()) {
+		pending(func() {
+			vm.loop.events--
+			fn()
+		})
+	}
+}
+
+// busy reports whether an operation has yet to complete.
+func (l *loop) busy() bool { return l.pending > l.events }
+
+// nextTimers returns the queue whose first timer runs next. The timers of earlier calls do not disturb a call that waits
+// for an operation; any other call may be waiting for them.
+func (l *loop) nextTimers() *timerQueue {
+	t := &l.timers
+	if len(t.kept) > 0 && !l.busy() && (len(t.list) == 0 || !t.kept[0].due.After(t.list[0].due)) {
+		return &t.kept
+	}
+	return &t.list
+}
+
 // next runs one completion or timer that is ready, and reports whether there was one.
 func (l *loop) next(vm *VM) bool {
 	if l.head == len(l.batch) && l.pending > 0 {
@@ -74,12 +100,17 @@ func (l *loop) next(vm *VM) bool {
 		vm.complete(fn)
 		return true
 	}
-	return l.timers.next(vm)
+	q := l.nextTimers()
+	if !q.due() {
+		return false
+	}
+	l.timers.fire(vm, q)
+	return true
 }
 
 // ready reports whether next would find something.
 func (l *loop) ready() bool {
-	if l.head < len(l.batch) || l.timers.due() {
+	if l.head < len(l.batch) || l.nextTimers().due() {
 		return true
 	}
 	if l.pending == 0 {
@@ -91,13 +122,13 @@ func (l *loop) ready() bool {
 }
 
 // outstanding reports whether anything can still become ready.
-func (l *loop) outstanding() bool { return l.pending > 0 || l.timers.len() > 0 }
+func (l *loop) outstanding() bool { return l.pending > 0 || len(*l.nextTimers()) > 0 }
 
 // wait blocks until something has become ready or ctx is done.
 func (l *loop) wait(ctx context.Context) {
 	var due <-chan time.Time
-	if l.timers.len() > 0 {
-		due = l.timers.arm()
+	if q := *l.nextTimers(); len(q) > 0 {
+		due = l.timers.arm(q[0].due)
 	}
 	select {
 	case <-l.wake:
@@ -106,7 +137,7 @@ func (l *loop) wait(ctx context.Context) {
 	}
 }
 
-// reset drops all timers and completions at the end of a call.
+// reset drops the timers and completions of a call at its end.
 func (l *loop) reset() {
 	l.timers.reset()
 	if !l.reserved {
@@ -122,7 +153,7 @@ func (l *loop) reset() {
 	default:
 	}
 	clear(l.batch)
-	l.batch, l.head, l.pending, l.reserved = l.batch[:0], 0, 0, false
+	l.batch, l.head, l.pending, l.events, l.reserved = l.batch[:0], 0, 0, 0, false
 }
 
 // WaitUntil is like [Run.Wait], but also returns when the run is about to block and enough returns true. It reports

@@ -30,6 +30,7 @@ type Pool struct {
 	limits      Limits
 	log         *zap.Logger
 	maxCreating int
+	warned      sync.Map // the warnings that have been logged
 
 	mu       sync.Mutex
 	idle     []*VM             // least recently used first
@@ -95,7 +96,10 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	if vm == nil {
 		return p.create(ctx, s)
 	}
-	vm.share = s
+	if vm.share = s; !catchUp(ctx, vm) {
+		p.Put(vm)
+		return p.GetFor(ctx, route)
+	}
 	return vm, nil
 }
 
@@ -165,13 +169,19 @@ func (p *Pool) failed(e *Error) error {
 }
 
 // Put returns a VM from Get to the pool, ending its call if necessary. The VM is discarded if it cannot run again, has
-// reached its maximum number of calls, or the pool is closed.
+// unfinished work, has reached its maximum number of calls, or the pool is closed.
 func (p *Pool) Put(vm *VM) {
 	if vm.active {
 		vm.run.End()
 	}
+	if vm.warning != "" {
+		if _, logged := p.warned.LoadOrStore(vm.warning, true); !logged {
+			vm.log.Warn(vm.warning)
+		}
+		vm.warning = ""
+	}
 	s := vm.share
-	worn := vm.dead || vm.uses >= poolUses
+	worn := vm.dead || vm.retired || vm.uses >= poolUses
 	if worn {
 		p.engine.discard(vm)
 	}
@@ -209,7 +219,7 @@ func (e *Engine) discard(vm *VM) {
 
 // forget drops a dead VM's references to script memory, so that it can be collected while the VM is still referenced.
 func (vm *VM) forget() {
-	vm.scriptMemory, vm.loop.timers.list = scriptMemory{}, nil
+	vm.scriptMemory, vm.loop.timers = scriptMemory{}, timers{}
 }
 
 // trim discards the VMs that have been idle for poolIdle.

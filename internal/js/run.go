@@ -184,6 +184,7 @@ func (r *Run) turn() {
 			continue
 		}
 		if !vm.loop.outstanding() && !r.done {
+			vm.retired = true
 			r.fail(&Error{Kind: NeverSettles, Message: "waits for a promise that can never settle"})
 		}
 		return
@@ -232,8 +233,8 @@ func (r *Run) WaitEach(before func()) (goja.Value, error) {
 	return r.value, nil
 }
 
-// End ends the call. It must be called once, when the result is no longer needed. Pending work is abandoned: the call's
-// context is canceled, and later completions are dropped.
+// End ends the call. It must be called once, when the result is no longer needed. The call's context is canceled, and
+// later completions are dropped; see leftover.go for what that means for the VM.
 func (r *Run) End() {
 	vm := r.vm
 	if !vm.active {
@@ -242,6 +243,7 @@ func (r *Run) End() {
 	if r.err != nil && !r.err.touched {
 		vm.engine.failed(r.hook, r.err.Kind)
 	}
+	r.handOver()
 	vm.active, vm.scope, vm.token = false, nil, nil
 	for _, e := range r.Unhandled() {
 		vm.log.Error("unhandled promise rejection",

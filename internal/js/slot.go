@@ -30,9 +30,10 @@ type slot struct {
 	working bool            // in Go work that is exempt from the CPU limit
 	seen    sighting
 
-	allowance int64 // MiB of large bodies that the call has read; they raise cpu and heap
-	growth    growth
-	measured  bool // the heap was read when this stretch began
+	buffered atomic.Int64 // bytes of bodies that the call has read; see allowance.go
+	chunks   atomic.Int64 // of streams, in this stretch
+	growth   growth
+	measured bool // the heap was read when this stretch began
 }
 
 // sighting is the watchdog's record of a call, from the first tick that found the call running.
@@ -45,13 +46,17 @@ type sighting struct {
 // begin resets the slot for a new call.
 func (s *slot) begin(ctx context.Context) {
 	s.dog.wake()
-	s.ctx, s.seen, s.allowance, s.growth = ctx, sighting{}, 0, newGrowth(s.dog.baseline.Load())
+	s.ctx, s.seen, s.growth = ctx, sighting{}, newGrowth(s.dog.baseline.Load())
+	s.buffered.Store(0)
 }
 
 // enter marks the start of a stretch of script. Ticks miss most short stretches, so while the heap is larger than
 // when the call began, the stretch reads it at both ends.
 func (s *slot) enter() {
 	s.number++
+	if s.chunks.Load() != 0 && s.fired == 0 { // the error message needs them
+		s.chunks.Store(0)
+	}
 	s.dog.wake()
 	if s.measured = s.dog.objects.Load() > s.growth.base; s.measured {
 		s.growth.observe(readHeapSize(), 0)
@@ -70,14 +75,6 @@ func (s *slot) measure() (fired Kind) {
 	}
 	return s.fired
 }
-
-// cpuLimit returns the limit of one stretch, including the allowance for large bodies.
-func (s *slot) cpuLimit() time.Duration {
-	return max(s.cpu, s.cpu*time.Duration(1+s.allowance)) // in case of overflow
-}
-
-// heapLimit returns the limit of growth, including the allowance for large bodies.
-func (s *slot) heapLimit() uint64 { return max(s.heap, s.heap+uint64(s.allowance)*heapPerByte<<20) }
 
 // resume continues the last stretch.
 func (s *slot) resume() {

@@ -1,6 +1,7 @@
 package js
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -18,69 +19,79 @@ type timer struct {
 	args  []goja.Value
 
 	context goja.Value // see [VM.AsyncContext]
+	local   bool       // it ends with its call
+	foreign bool       // it belongs to an earlier call
+	holds   int64      // bytes of bodies that its call has read, which fn may keep in memory
 }
 
-// timers are kept in the order in which they are due. Scripts have few, so a
-// sorted slice is enough.
+// timerQueue is ordered by due time, and then by ID. Scripts have few timers, so a sorted slice is enough.
+type timerQueue []timer
+
+// timers are those of a VM.
 type timers struct {
-	list  []timer
-	last  int64
-	clock *time.Timer // shared by all timers; created on first use
+	list    timerQueue // set during the running call
+	kept    timerQueue // left by earlier calls
+	resumed bool       // one of kept has run during this call
+	last    int64
+	clock   *time.Timer // shared by all timers; created on first use
 }
 
 // maxTimers is how many timers a call may have at a time.
 const maxTimers = 10000
 
-func (t *timers) len() int { return len(t.list) }
-
-// add inserts a timer after those that are due at the same time.
-func (t *timers) add(e timer) int64 {
+// add sets a timer for the running script, and returns its ID.
+func (t *timers) add(vm *VM, e timer) int64 {
+	if !vm.active {
+		return 0
+	}
+	if len(t.list) >= maxTimers {
+		vm.Throw(errTimers)
+	}
 	t.last++
-	e.id = t.last
-	t.insert(e)
+	e.id, e.context, e.foreign = t.last, vm.AsyncContext(), vm.foreign && t.resumed
+	t.list.insert(e)
 	return e.id
 }
 
-func (t *timers) insert(e timer) {
-	i := len(t.list)
-	for i > 0 && t.list[i-1].due.After(e.due) {
-		i--
-	}
-	t.list = slices.Insert(t.list, i, e)
+func (q *timerQueue) insert(e timer) {
+	i, _ := slices.BinarySearchFunc(*q, e, func(a, b timer) int { return cmp.Or(a.due.Compare(b.due), cmp.Compare(a.id, b.id)) })
+	*q = slices.Insert(*q, i, e)
 }
 
 func (t *timers) clear(id int64) {
-	if i := slices.IndexFunc(t.list, func(e timer) bool { return e.id == id }); i >= 0 {
-		t.list = slices.Delete(t.list, i, i+1)
+	for _, q := range [...]*timerQueue{&t.list, &t.kept} {
+		if i := slices.IndexFunc(*q, func(e timer) bool { return e.id == id }); i >= 0 {
+			*q = slices.Delete(*q, i, i+1)
+			return
+		}
 	}
 }
 
-func (t *timers) due() bool {
-	return len(t.list) > 0 && !t.list[0].due.After(time.Now())
-}
+func (q timerQueue) due() bool { return len(q) > 0 && !q[0].due.After(time.Now()) }
 
-// next runs the first timer if it is due.
-func (t *timers) next(vm *VM) bool {
-	if !t.due() {
-		return false
-	}
-	e := t.list[0]
-	t.list = slices.Delete(t.list, 0, 1)
+// fire runs the first timer of q.
+func (t *timers) fire(vm *VM, q *timerQueue) {
+	e := (*q)[0]
+	*q = slices.Delete(*q, 0, 1)
 	if e.every > 0 {
 		again := e
 		again.due = time.Now().Add(e.every)
-		t.insert(again)
+		q.insert(again)
 	}
 	vm.SetAsyncContext(e.context)
-	if _, err := vm.invoke(e.fn, e.args); err != nil {
+	vm.foreign, t.resumed = e.foreign, t.resumed || e.foreign
+	_, err := vm.invoke(e.fn, e.args)
+	if vm.foreign = false; err != nil {
+		if e.foreign { // an interval would fail again and again
+			t.clear(e.id)
+		}
 		vm.uncaught(err, "uncaught exception in a timer")
 	}
-	return true
 }
 
-// arm returns a channel that receives when the first timer is due.
-func (t *timers) arm() <-chan time.Time {
-	d := time.Until(t.list[0].due)
+// arm returns a channel that receives at the given time.
+func (t *timers) arm(due time.Time) <-chan time.Time {
+	d := time.Until(due)
 	if t.clock == nil {
 		t.clock = time.NewTimer(d)
 	} else {
@@ -90,6 +101,7 @@ func (t *timers) arm() <-chan time.Time {
 }
 
 func (t *timers) reset() {
+	t.resumed = false
 	if len(t.list) > 0 {
 		clear(t.list)
 		t.list = t.list[:0]
@@ -130,13 +142,7 @@ func newTimer(name string, delay, repeat bool) func(*VM) goja.Value {
 			if !ok {
 				vm.ThrowType("%s: the callback must be a function", name)
 			}
-			if !vm.active {
-				return vm.rt.ToValue(0)
-			}
-			if vm.loop.timers.len() >= maxTimers {
-				vm.Throw(errTimers)
-			}
-			e := timer{fn: fn, due: time.Now(), context: vm.AsyncContext()}
+			e := timer{fn: fn, due: time.Now()}
 			skip := 1
 			if delay {
 				d := milliseconds(call.Argument(1))
@@ -148,9 +154,23 @@ func newTimer(name string, delay, repeat bool) func(*VM) goja.Value {
 			if len(call.Arguments) > skip {
 				e.args = slices.Clone(call.Arguments[skip:])
 			}
-			return vm.rt.ToValue(vm.loop.timers.add(e))
+			return vm.rt.ToValue(vm.loop.timers.add(vm, e))
 		})
 	}
+}
+
+// Sleep returns a promise that a timer fulfills after d.
+func Sleep(vm *VM, d time.Duration) goja.Value {
+	promise, resolve, _ := vm.rt.NewPromise()
+	vm.loop.timers.add(vm, timer{due: time.Now().Add(d), fn: func(goja.Value, ...goja.Value) (goja.Value, error) {
+		return nil, resolve(goja.Undefined())
+	}})
+	return vm.rt.ToValue(promise)
+}
+
+// SetCallTimeout is like setTimeout, but the timer ends with the call.
+func SetCallTimeout(vm *VM, fn goja.Callable, delay goja.Value) {
+	vm.loop.timers.add(vm, timer{fn: fn, due: time.Now().Add(milliseconds(delay)), local: true})
 }
 
 func newClearTimer(name string) func(*VM) goja.Value {

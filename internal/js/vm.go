@@ -49,6 +49,8 @@ type VM struct {
 	data      []byte      // set by a program's first run; see Program.Data
 	abandoned bool        // the top level has left timers or work behind
 	dead      bool        // interrupted, overflowed or panicked: must not run again
+	retired   bool        // a call has left work unfinished: must not be lent again
+	warning   string      // about unfinished work, for the pool to log
 }
 
 // scriptMemory has the fields of a VM that refer to the runtime, and so to everything that its script has allocated.
@@ -85,13 +87,16 @@ func (vm *VM) Member(hook int) bool { return vm.member&(1<<hook) != 0 }
 // Logger returns the logger that receives this VM's console output.
 func (vm *VM) Logger() *zap.Logger { return vm.log }
 
-// Scope returns the scope passed to Start. It returns nil while the top level runs, after the call has ended, and
-// during a continuation of an earlier call whose promise this call has settled.
+// Scope returns the scope passed to Start. It returns nil while the top level runs and after the call has ended.
+// For a timer or a continuation of an earlier call, it returns nil or the result of [SharedScope.Shared].
 func (vm *VM) Scope() any {
-	if vm.foreign {
-		return nil
+	if !vm.foreign {
+		return vm.scope
 	}
-	return vm.scope
+	if scope, ok := vm.scope.(SharedScope); ok {
+		return scope.Shared()
+	}
+	return nil
 }
 
 // Call returns the 1-based sequence number of the running call on this VM, or 0 outside a call and during a

@@ -20,6 +20,7 @@ const (
 // Entering and leaving a script costs two atomic writes and two reads, and reads no clock. A script's CPU time is the
 // sum of the charges at the ticks that found it running; see share.
 type watchdog struct {
+	spare   uint64       // see spareHeap
 	ticks   atomic.Int64 // counts the ticks
 	running atomic.Bool  // whether it ticks
 	queued  atomic.Bool  // whether queue has been called and not returned
@@ -37,7 +38,7 @@ type watchdog struct {
 	heap  heapReader
 }
 
-func newWatchdog() *watchdog { return new(watchdog) }
+func newWatchdog() *watchdog { return &watchdog{spare: spareHeap()} }
 
 func (w *watchdog) add(s *slot) {
 	s.dog = w

@@ -65,6 +65,9 @@ func (s *Runner) BeforeProxy(redirect func(*url.URL) error) (Prepared, error) {
 		}
 	}
 	p := Prepared{Path: s.scope.PathChanged(), Host: s.scope.HostChanged(), Modifies: s.prog.Has(hook.ResponseModifier)}
+	if p.Modifies || s.prog.Has(hook.ErrorHandler) {
+		s.scope.PassBody()
+	}
 	if p.Modifies {
 		p.Get = s.whole && askWhole(s.r)
 	} else {

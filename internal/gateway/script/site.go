@@ -139,6 +139,7 @@ func (v *Runner) pass(next Next) error {
 		v.release()
 		return next(v.w, v.r)
 	}
+	v.scope.PassBody()
 	w := &siteWriter{runner: v, w: v.w, modifies: modifies, get: get}
 	err := w.serve(next)
 	switch {

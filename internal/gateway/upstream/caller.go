@@ -1,11 +1,13 @@
 package upstream
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -158,3 +160,18 @@ func (a *arrival) Write(p []byte) (int, error) {
 
 // FlushError is for [http.ResponseController]. The pipe has no buffer.
 func (*arrival) FlushError() error { return nil }
+
+// Hijack implements [http.Hijacker]. The response gets the status 101 and the connection as its body.
+func (a *arrival) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	if a.res.StatusCode != 0 {
+		return nil, nil, http.ErrNotSupported
+	}
+	near, far := net.Pipe()
+	a.res.StatusCode, a.res.Status = http.StatusSwitchingProtocols, statusLine(http.StatusSwitchingProtocols)
+	a.res.Header, a.res.Body = http.Header{}, far
+	for name, values := range a.header { // the proxy spells them as RFC 6455 does
+		a.res.Header[http.CanonicalHeaderKey(name)] = values
+	}
+	close(a.begun)
+	return near, bufio.NewReadWriter(bufio.NewReader(near), bufio.NewWriter(near)), nil
+}

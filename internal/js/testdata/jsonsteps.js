@@ -112,7 +112,7 @@
 			const values = [1, "text", undefined, { x: [1.5] }, () => root, () => walk(root, [key]), () => root[key]];
 			let v = values[value % values.length];
 			v = typeof v === "function" ? v() : v;
-			// A proxy cannot become the prototype of an existing object.
+			// A cycle through a proxy has an error of its own.
 			if (key === "__proto__" && Object(v) === v) v = {};
 			return attempt(() => steps[name](walk(root, path), key, v, root));
 		},

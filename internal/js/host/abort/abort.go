@@ -17,7 +17,10 @@ import (
 var code string
 
 var script = native.NewScript("AbortSignal", code, native.Needs(
-	js.Export{Name: "setTimeout", New: func(vm *js.VM) goja.Value { return vm.Runtime().Get("setTimeout") }},
+	native.Function("setTimeout", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+		js.SetCallTimeout(vm, native.Callback(vm, "setTimeout", call.Argument(0)), call.Argument(1))
+		return goja.Undefined()
+	}),
 	native.Function("exception", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		return domexception.New(vm, call.Argument(0).String(), call.Argument(1).String())
 	}),

@@ -88,6 +88,7 @@
 		#reason = undefined;
 		#steps = []; // { call, run, over }: what else is to be done, by the call that wants it
 		#room = 16; // how many steps there may be before those that are over are dropped
+		#timeout; // { call, due, expire }: its timer ends with the call, so later ones read the clock
 		onabort = null;
 
 		constructor(key) {
@@ -104,7 +105,9 @@
 		static timeout(milliseconds) {
 			if (!(Number(milliseconds) >= 0)) throw new TypeError(`AbortSignal.timeout: ${milliseconds} is not a valid number of milliseconds`);
 			const signal = new AbortSignal(secret);
-			host.setTimeout(() => abort(signal, host.exception("TimeoutError", "The operation timed out.")), milliseconds);
+			const expire = () => abort(signal, host.exception("TimeoutError", "The operation timed out."));
+			signal.#timeout = { call: host.call(), due: Date.now() + Number(milliseconds), expire };
+			host.setTimeout(expire, milliseconds);
 			return signal;
 		}
 
@@ -142,9 +145,18 @@
 			};
 		}
 
-		get aborted() { return this.#aborted; }
-		get reason() { return this.#reason; }
-		throwIfAborted() { if (this.#aborted) throw this.#reason; }
+		get aborted() {
+			const timeout = this.#timeout;
+			if (timeout?.call > 1 && !this.#aborted && timeout.call !== host.call()) { // call 1 is the top level
+				timeout.call = host.call() || timeout.call;
+				if (Date.now() >= timeout.due) timeout.expire();
+				else host.setTimeout(timeout.expire, timeout.due - Date.now());
+			}
+			return this.#aborted;
+		}
+
+		get reason() { return this.aborted ? this.#reason : undefined; }
+		throwIfAborted() { if (this.aborted) throw this.#reason; }
 		get [Symbol.toStringTag]() { return "AbortSignal"; }
 	}
 	const { is, abort, listen } = AbortSignal.internals();

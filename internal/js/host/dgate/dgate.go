@@ -76,6 +76,9 @@ func sleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 // asyncSleep returns a promise that is fulfilled after the given duration.
 func asyncSleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 	d := native.Duration(vm, "asyncSleep", call.Argument(0))
+	if d >= time.Millisecond { // a shorter timer would not yield
+		return js.Sleep(vm, d)
+	}
 	return js.Async(vm,
 		func(ctx context.Context) (struct{}, error) { return struct{}{}, pause(ctx, d) },
 		func(*js.VM, struct{}) goja.Value { return goja.Undefined() })

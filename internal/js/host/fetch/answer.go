@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/dop251/goja"
 
@@ -16,17 +17,20 @@ import (
 // Answer is a Response that a hook has returned, to be sent to the client. Its content comes either from Body or, if
 // the script streams it, from Pump. It may also have no content.
 type Answer struct {
-	// Status is the status code, from 200 to 599.
+	// Status is the status code, from 200 to 599, or 101 with a Socket.
 	Status int
 	// Header is a copy that the caller owns. It excludes the hop-by-hop headers of a fetched response.
 	Header http.Header
 	// Body is nil if the script streams the content or there is none. It may be read on any goroutine, even after the
 	// call has ended, and must be closed.
 	Body io.ReadCloser
-	// Size is the length of Body, or -1 if unknown.
+	// Size is the length of the content, or -1 if unknown.
 	Size int64
+	// Socket is the upstream's side of a WebSocket, or nil. It must be closed.
+	Socket io.ReadWriteCloser
 
 	stream *goja.Object // the source for Pump, or nil
+	copied bool         // Content-Encoding is that of another body
 }
 
 // ErrNetwork reports that a hook returned Response.error(), which cannot be sent.
@@ -34,7 +38,8 @@ var ErrNetwork = errors.New("the response is a Response.error()")
 
 // AnswerOf converts v to an Answer, or returns nil if v is not a Response. It marks the body as used. If the body comes
 // from fetch, that request is then canceled with ctx, which should be the client's, instead of with the call.
-func AnswerOf(ctx context.Context, v goja.Value) (*Answer, error) {
+// replaced is the Content-Encoding of a response that v replaces, whose headers the script may have copied.
+func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, error) {
 	r, ok := native.Data[*Response](v)
 	if !ok {
 		return nil, nil //nolint:nilnil // nil means not a Response
@@ -50,17 +55,55 @@ func AnswerOf(ctx context.Context, v goja.Value) (*Answer, error) {
 	for _, name := range hopByHop {
 		delete(a.Header, name)
 	}
+	a.copied = len(replaced) > 0 && slices.Equal(replaced, a.Header["Content-Encoding"])
 	switch {
-	case b == nil:
-	case b.stream != nil:
-		a.stream = b.stream
-	default:
-		if b.src != nil && b.src.x != nil {
-			b.src.x.keep(ctx)
+	case r.status == http.StatusSwitchingProtocols:
+		if a.Socket, ok = r.x.resp.Body.(io.ReadWriteCloser); !ok || r.x.ctx.Err() != nil {
+			return nil, typeError("the response has the status 101, but no open WebSocket")
 		}
-		a.Body, a.Size = b.reader(), b.size()
+		if r.x.keep(ctx); r.x.timer != nil {
+			r.x.timer.Stop()
+		}
+	case b != nil:
+		a.setContent(ctx, r.c.vm, b)
+	case a.copied:
+		delete(a.Header, "Content-Encoding")
 	}
 	return a, nil
+}
+
+// setContent makes b the content. It goes through the script if it has to be encoded, or if it is the response to a
+// request whose body the script is still producing.
+func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
+	coding := declaresCoding(a.Status, a.Header) && (b.src == nil || !b.src.coded)
+	if coding && a.copied && b.src != nil {
+		coding = false
+		delete(a.Header, "Content-Encoding")
+	}
+	fetched := b.src != nil && b.src.x != nil
+	switch a.Size = b.size(); {
+	case b.stream != nil, b.src != nil && coding, fetched && b.src.x.piping:
+		a.stream = b.open(vm)
+		return
+	case fetched:
+		b.src.x.keep(ctx)
+	case coding:
+		e := encoder{vm: vm, answer: a, emit: func(data []byte) error { b.data = data; return nil }}
+		vm.Must(e.write(b.data, true))
+	}
+	a.Body, a.Size = b.reader(), b.size()
+}
+
+// Buffered reports whether all of the content is in memory.
+func (a *Answer) Buffered() bool {
+	_, streamed := a.Body.(*source)
+	return !streamed && a.stream == nil && a.Socket == nil
+}
+
+// Echoes reports whether Body is that of the incoming request.
+func (a *Answer) Echoes() bool {
+	s, ok := a.Body.(*source)
+	return ok && s.x == nil
 }
 
 // Scripted reports whether the script streams the content, so that the caller must use Pump.
@@ -68,7 +111,8 @@ func (a *Answer) Scripted() bool { return a.stream != nil }
 
 // Pump passes each chunk that the script produces to write, on the VM's goroutine; write must not retain it. Pump
 // returns a promise that is fulfilled when all chunks are written, or rejected with the error of write or of the
-// stream. It must be called during the call, which must then await the promise:
+// stream. Until the first write, it may change Header and Size. It must be called during the call, which must then
+// await the promise:
 //
 //	var sent goja.Value
 //	err := run.Do(func() error {
@@ -79,11 +123,26 @@ func (a *Answer) Scripted() bool { return a.stream != nil }
 //		_, err = run.Await(sent)
 //	}
 func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
+	send := func(data []byte, last bool) error {
+		if last {
+			return nil
+		}
+		return write(data)
+	}
+	if declaresCoding(a.Status, a.Header) {
+		send = (&encoder{vm: vm, answer: a, emit: write}).write
+	}
 	return stream.Each(vm, a.stream, func(data []byte) goja.Value {
-		vm.Must(write(data))
+		vm.Must(send(data, false))
 		return goja.Undefined()
-	}, goja.Undefined)
+	}, func() goja.Value {
+		vm.Must(send(nil, true))
+		return goja.Undefined()
+	})
 }
+
+// Cancel tells the script that the content that it streams is not needed.
+func (a *Answer) Cancel(vm *js.VM) { stream.Cancel(vm, a.stream) }
 
 // hopByHop lists the headers that apply to a single connection.
 var hopByHop = []string{"Connection", "Keep-Alive", "Proxy-Connection", "Proxy-Authenticate", "Proxy-Authorization", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}

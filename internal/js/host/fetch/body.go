@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"slices"
 
@@ -19,6 +20,7 @@ type body struct {
 	shared bool         // data is shared with a clone
 	src    *source      // the content, if there is no stream
 	stream *goja.Object // the ReadableStream exposed to the script, or nil
+	length int64        // of stream, or 0 if unknown; set by take
 	done   bool         // consumed or transferred
 }
 
@@ -81,8 +83,10 @@ func (b *body) open(vm *js.VM) *goja.Object {
 		stream.Take(vm, b.stream) // marks the stream as used too
 	case b.src != nil:
 		b.stream = stream.New(vm, b.src, b.src.fail)
+		stream.SetLength(vm, b.stream, b.src.size)
 	default:
 		b.stream = stream.New(vm, content{bytes.NewReader(b.data), b.data}, nil)
+		stream.SetLength(vm, b.stream, int64(len(b.data)))
 	}
 	return b.stream
 }
@@ -115,7 +119,7 @@ func (b *body) take(vm *js.VM) (*body, error) {
 	case *source:
 		return &body{src: r}, nil
 	case nil:
-		return &body{stream: b.stream}, nil
+		return &body{stream: b.stream, length: stream.Length(vm, b.stream)}, nil
 	default:
 		return &body{src: &source{r: r, size: -1}}, nil
 	}
@@ -144,7 +148,7 @@ func (b *body) size() int64 {
 	case b == nil:
 		return 0
 	case b.stream != nil:
-		return -1
+		return cmp.Or(b.length, -1)
 	case b.src != nil:
 		return b.src.size
 	}
@@ -162,6 +166,19 @@ func (b *body) reader() io.ReadCloser {
 // reads returns a method that consumes the whole body.
 func reads(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
 	return readsTyped(func(vm *js.VM, data []byte, _ string) goja.Value { return convert(vm, data) })
+}
+
+// readsText is like reads, but rejects a body that could not be decoded.
+func readsText(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
+	read := reads(convert).Call
+	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
+		if r, ok := native.Data[*Response](call.This); ok && r.x != nil && r.body != nil {
+			if _, err := Codings(r.header["Content-Encoding"]); err != nil {
+				return rejected(c.vm, c.vm.Error(typeError("read the response's body: "+err.Error())))
+			}
+		}
+		return read(c, call)
+	}}
 }
 
 // readsTyped is like reads, but also passes the Content-Type to convert.
@@ -221,10 +238,10 @@ var methods = map[string]native.Method[*classes]{
 	"bytes":       reads(native.Uint8Array),
 	"blob":        readsTyped(blob.New),
 	"formData":    readsTyped(blob.Form),
-	"text": reads(func(vm *js.VM, data []byte) goja.Value {
+	"text": readsText(func(vm *js.VM, data []byte) goja.Value {
 		return vm.Runtime().ToValue(native.UTF8(bytes.TrimPrefix(data, []byte("\ufeff"))))
 	}),
-	"json": reads(func(vm *js.VM, data []byte) goja.Value {
+	"json": readsText(func(vm *js.VM, data []byte) goja.Value {
 		return native.ParseJSON(vm, bytes.TrimPrefix(data, []byte("\ufeff")))
 	}),
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/dop251/goja"
 
@@ -30,7 +31,7 @@ func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 	case b.size() == 0:
 		req.Body = http.NoBody
 	case b.stream != nil:
-		req.Body, req.ContentLength = r.c.pipe(x, b), -1
+		req.Body, req.ContentLength = r.c.pipe(x, b), b.size()
 	case b.src != nil:
 		req.Body, req.ContentLength = b.src, b.size()
 	default:
@@ -46,6 +47,7 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	r, w := io.Pipe()
 	context.AfterFunc(x.ctx, func() { _ = r.CloseWithError(context.Cause(x.ctx)) }) // or net/http waits for more
 	gone := false                                                                   // whether the reader of r has stopped
+	x.piping = true
 	sent := stream.Each(vm, b.stream, func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
 		return js.Async(vm, func(context.Context) (failed, err error) {
@@ -58,11 +60,12 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 			return goja.Undefined()
 		})
 	}, func() goja.Value {
+		x.piping = false
 		_ = w.Close() // it cannot fail
 		return goja.Undefined()
 	})
 	native.Catch(vm, sent, func(reason goja.Value) {
-		if !gone {
+		if x.piping = false; !gone {
 			_ = w.CloseWithError(errAborted) // it cannot fail
 			x.abort(reason)
 		}
@@ -76,6 +79,9 @@ func (r *Request) outgoing() http.Header {
 	for _, name := range hopByHop {
 		delete(h, name)
 	}
+	if r.upgrades() {
+		h["Connection"], h["Upgrade"] = []string{"Upgrade"}, []string{"websocket"}
+	}
 	delete(h, "Host")
 	delete(h, "Content-Length")
 	if h.Get("Accept-Encoding") != "identity" {
@@ -85,4 +91,10 @@ func (r *Request) outgoing() http.Header {
 		h["User-Agent"] = []string{userAgent}
 	}
 	return h
+}
+
+// upgrades reports whether r passes on the WebSocket handshake of a client to which the running hook has to respond.
+func (r *Request) upgrades() bool {
+	scope, ok := r.c.vm.Scope().(interface{ MayUpgrade() bool })
+	return ok && r.method == http.MethodGet && strings.EqualFold(r.header.Get("Upgrade"), "websocket") && scope.MayUpgrade()
 }

@@ -178,7 +178,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	}
 	client := c.clientFor(req.redirect)
 	return js.Async(vm,
-		counted(vm, func() (*exchange, error) { return x, x.do(client, r) }),
+		func(context.Context) (*exchange, error) { return x, x.do(client, r) },
 		func(vm *js.VM, x *exchange) goja.Value {
 			if x.reason != nil {
 				x.end()
@@ -212,6 +212,9 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 		return err
 	}
 	x.resp, x.took = resp, time.Since(begin)
+	if resp.StatusCode == http.StatusSwitchingProtocols {
+		context.AfterFunc(x.ctx, func() { _ = resp.Body.Close() }) // net/http no longer watches the context
+	}
 	x.redirected = resp.Request.URL.String() != r.URL.String()
 	return nil
 }
@@ -230,34 +233,4 @@ func (c *Client) Upgrade(r *http.Request) (*http.Response, error) {
 		r.Header.Set("User-Agent", userAgent)
 	}
 	return current{c}.RoundTrip(r)
-}
-
-// Waiting counts the pending fetch operations of a VM's call: responses and whole-body reads.
-type Waiting struct {
-	call uint64
-	n    *atomic.Int32 // of that call
-}
-
-type waitingKey struct{}
-
-// WaitingOf returns the VM's counter, which is the same on every call.
-func WaitingOf(vm *js.VM) *Waiting {
-	return vm.Value(waitingKey{}, func(*js.VM) any { return new(Waiting) }).(*Waiting)
-}
-
-// For reports whether call has pending operations, which ending it would cancel.
-func (w *Waiting) For(call uint64) bool { return w.n != nil && w.call == call && w.n.Load() > 0 }
-
-// counted adapts work for js.Async, and counts it in the VM's Waiting.
-func counted[T any](vm *js.VM, work func() (T, error)) func(context.Context) (T, error) {
-	w := WaitingOf(vm)
-	if w.call != vm.Call() || w.n == nil {
-		w.call, w.n = vm.Call(), new(atomic.Int32)
-	}
-	n := w.n
-	n.Add(1)
-	return func(context.Context) (T, error) {
-		defer n.Add(-1)
-		return work()
-	}
 }

@@ -60,7 +60,7 @@ func (r *Request) newSignal() *goja.Object {
 	vm := r.c.vm
 	signal := abort.New(vm)
 	if r.leaves != nil {
-		settle := vm.Pending()
+		settle := js.Subscribe(vm)
 		r.leaves(func() { settle(func() { abort.Abort(vm, signal) }) })
 	}
 	return signal

@@ -78,9 +78,11 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 		message: message{c: c, header: resp.Header},
 		status:  resp.StatusCode, statusText: reason(resp), kind: "basic", url: resp.Request.URL.String(), x: x,
 	}
-	if resp.Body != http.NoBody {
-		r.body = &body{src: &source{r: resp.Body, size: resp.ContentLength, x: x}}
-	} else {
+	switch {
+	case r.status == http.StatusSwitchingProtocols: // the connection is for AnswerOf
+	case resp.Body != http.NoBody:
+		r.body = &body{src: decoded(x)}
+	default:
 		x.end()
 	}
 	return c.responses().Object(r)
@@ -111,7 +113,9 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 	if !ok {
 		c.vm.ThrowType("%s: expected an options object, got %s", what, native.TypeName(options))
 	}
-	if v := obj.Get("status"); v != nil && !goja.IsUndefined(v) {
+	if from, ok := native.Data[*Response](obj); ok && from.status == http.StatusSwitchingProtocols {
+		r.status, r.x = from.status, from.x // frameworks copy a response to change its headers
+	} else if v := obj.Get("status"); v != nil && !goja.IsUndefined(v) {
 		r.status = c.statusArg(what, v)
 	}
 	if v := obj.Get("statusText"); v != nil && !goja.IsUndefined(v) {
@@ -143,7 +147,7 @@ func (r *Response) content(what string, v goja.Value) {
 	}
 	r.setBody(what, v)
 	switch r.status {
-	case http.StatusNoContent, http.StatusResetContent, http.StatusNotModified:
+	case http.StatusSwitchingProtocols, http.StatusNoContent, http.StatusResetContent, http.StatusNotModified:
 		if r.body.size() != 0 {
 			r.c.vm.ThrowType("%s: a response with status %d cannot have a body", what, r.status)
 		}

@@ -23,6 +23,7 @@ type exchange struct {
 	release func() bool // detaches it from the call's context
 	timer   *time.Timer // nil if there is no limit
 	reason  goja.Value  // the script's abort reason, or nil
+	piping  bool        // the script is still producing the request body
 
 	resp       *http.Response
 	redirected bool
@@ -88,11 +89,12 @@ func (e *networkError) Unwrap() []error { return []error{&js.TypeError{Message: 
 
 // source is a body that is backed by a Go reader: that of a fetched response or of a hook's incoming request.
 type source struct {
-	r    io.Reader
-	size int64     // -1 if unknown
-	x    *exchange // nil for an incoming request
-	over error     // the error for buffering a body that is too large; may be nil
-	err  error     // the error that ended reading
+	r     io.Reader
+	size  int64     // -1 if unknown
+	x     *exchange // nil for an incoming request
+	over  error     // the error for buffering a body that is too large; may be nil
+	coded bool      // the content is in an unsupported coding
+	err   error     // the error that ended reading
 }
 
 // Read implements io.Reader.
@@ -147,13 +149,13 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 			return convert(vm, data)
 		})
 	}
-	return js.Async(vm, counted(vm, func() (result, error) {
+	return js.Async(vm, func(context.Context) (result, error) {
 		data, err := s.all(limit, bodies)
 		if errors.Is(err, errAborted) { // use the script's abort reason
 			return result{err: err}, nil
 		}
 		return result{data: data}, err
-	}), func(vm *js.VM, r result) goja.Value {
+	}, func(vm *js.VM, r result) goja.Value {
 		if r.err != nil {
 			s.fail(vm, r.err)
 		}

@@ -99,6 +99,7 @@
 			},
 		}, { highWaterMark: 0 }));
 		const branches = streams.map(stateOf);
+		if (!source.disturbed) for (const branch of branches) branch.length = source.length;
 		reader.closed.promise.then(() => reading || close(), fail);
 		return streams;
 	};

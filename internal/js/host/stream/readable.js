@@ -75,6 +75,7 @@
 		pulling = false;
 		again = false;
 		source = undefined; // of Go, if the stream is one of its
+		length = -1; // in bytes, if it is known
 
 		constructor(underlying, strategy) {
 			this.underlying = underlying;
@@ -417,6 +418,14 @@
 			state.disturbed = true;
 			state.lock();
 			return state.source;
+		},
+		setLength(stream, length) { peek(stream).length = length; },
+		length: (stream) => peek(stream).length,
+		// cancel also fails a pending read, which would otherwise take this for the end.
+		cancel(stream) {
+			const state = peek(stream), reason = new TypeError("the client does not read the response");
+			for (const request of state.reader?.requests.splice(0) ?? []) request.reject(reason);
+			quiet(state.cancel(reason));
 		},
 		is: (v) => peek(v) !== undefined,
 		disturbed: (stream) => peek(stream).disturbed,

@@ -45,7 +45,10 @@ var (
 		return []goja.Value{readable.Object(vm)}
 	})
 	transform = native.NewScript("TransformStream", transformSource, func(vm *js.VM) []goja.Value {
-		return []goja.Value{readable.Object(vm), writable.Object(vm)}
+		return []goja.Value{readable.Object(vm), writable.Object(vm), vm.Func("count", 0, func(goja.FunctionCall) goja.Value {
+			js.ChunkTransformed(vm)
+			return goja.Undefined()
+		})}
 	})
 	compression = native.NewScript("CompressionStream", compressSource, func(vm *js.VM) []goja.Value {
 		return []goja.Value{readable.Object(vm), writable.Object(vm), vm.Lazy([]js.Export{native.Function("codec", 2, codec)})}
@@ -100,6 +103,7 @@ func (s *source) pull(vm *js.VM) goja.Value {
 		if data == nil {
 			return s.end(vm)
 		}
+		js.ChunkReceived(vm, len(data))
 		return native.Uint8Array(vm, data)
 	})
 }
@@ -123,6 +127,19 @@ func New(vm *js.VM, r io.ReadCloser, fail func(*js.VM, error)) *goja.Object {
 	handle := vm.Runtime().NewDynamicObject(&source{ReadCloser: r, fail: fail})
 	return readable.Call(vm, "of", handle).ToObject(vm.Runtime())
 }
+
+// SetLength records how many bytes an unread stream has, or -1. The branches of tee inherit it.
+func SetLength(vm *js.VM, stream *goja.Object, length int64) {
+	readable.Call(vm, "setLength", stream, vm.Runtime().ToValue(length))
+}
+
+// Length returns how many bytes an unread stream has, or -1 if that is unknown.
+func Length(vm *js.VM, stream *goja.Object) int64 {
+	return readable.Call(vm, "length", stream).ToInteger()
+}
+
+// Cancel cancels a stream that will not be read any further. A running [Each] fails.
+func Cancel(vm *js.VM, stream *goja.Object) { readable.Call(vm, "cancel", stream) }
 
 // Is reports whether v is a ReadableStream.
 func Is(vm *js.VM, v goja.Value) bool { return readable.Is(vm, "is", v) }

@@ -1,5 +1,5 @@
 // TransformStream and the transformations that come with it.
-(function ({ ReadableStream, deferred, attempt, method, peek: sourceOf }, { WritableStream, peek: sinkOf }) {
+(function ({ ReadableStream, deferred, attempt, method, peek: sourceOf }, { WritableStream, peek: sinkOf }, count) {
 	// State connects the two sides of a TransformStream.
 	class State {
 		source; // the state of the readable side
@@ -44,6 +44,7 @@
 		}
 
 		write(chunk) {
+			count(); // toward the CPU limit
 			const transform = () => {
 				if (this.sink.failed) throw this.sink.error;
 				return attempt(this.transformer.transform, chunk, this.controller).catch((e) => { this.fail(e); throw e; });

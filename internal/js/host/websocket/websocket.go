@@ -58,7 +58,7 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 		func(context.Context) (string, error) { return c.dial(target, options) },
 		func(_ *js.VM, protocol string) goja.Value { return rt.ToValue(protocol) }))
 	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
-		"receive":  func(goja.FunctionCall) goja.Value { return js.Async(vm, c.receive, received) },
+		"receive":  func(goja.FunctionCall) goja.Value { return js.AsyncEvent(vm, c.receive, received) },
 		"buffered": func(goja.FunctionCall) goja.Value { return rt.ToValue(c.buffered.Load()) },
 		"send": func(call goja.FunctionCall) goja.Value {
 			vm.Must(c.send(outgoing(vm, call.Argument(0))))

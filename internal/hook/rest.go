@@ -1,0 +1,73 @@
+package hook
+
+import (
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+)
+
+// SendRest sends a returned Response, if that needs no script. It is called last, after the VM has been released, and
+// may block for as long as the client and the body's source take. An error means that the client received a truncated
+// response; this includes script-generated bodies.
+func (s *Scope) SendRest() error {
+	a, u, err := s.rest, s.upload, s.broken
+	s.rest = nil
+	if u != nil && s.r.Body == io.ReadCloser(u) { // see PassBody
+		s.r.Body, u = u.ReadCloser, nil
+	}
+	if u != nil {
+		defer u.end()
+	}
+	if !s.wrote || a != nil && a.Buffered() {
+		u.await(true) // many clients stop sending once they have the whole response
+	}
+	switch {
+	case a == nil:
+	case a.Socket != nil:
+		return s.tunnel(a.Socket)
+	default:
+		err = s.send(a)
+	}
+	if err == nil && s.wrote && u.pending() && u.work != nil {
+		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
+		u.await(false)
+	}
+	return err
+}
+
+// send sends a response whose body, if it has one, comes from Go.
+func (s *Scope) send(a *fetch.Answer) error {
+	if a.Body == nil {
+		s.writeEmpty(a.Status)
+		return nil
+	}
+	defer func() { _ = a.Body.Close() }() // Read reports the errors that matter
+	duplex := s.upload.pending() && !a.Buffered()
+	if duplex && a.Echoes() {
+		_, _ = s.upload.Read(nil) // sends 100 Continue, which must precede the header; errors are repeated
+	}
+	s.writeHead(a.Status, a.Size)
+	var to io.Writer = s.w
+	if a.Size < 0 || duplex {
+		to = Flushing{s.w}
+	}
+	n, err := io.Copy(to, a.Body)
+	switch {
+	case errors.Is(err, http.ErrBodyNotAllowed): // the status or method allows no body
+		return nil
+	case err == nil && n < a.Size && s.r.Method != http.MethodHead:
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// writeEmpty sends a response without a body. During an upload it states that, because the handler may go on.
+func (s *Scope) writeEmpty(status int) {
+	if s.upload.pending() && s.r.Method != http.MethodHead {
+		s.writeHead(status, 0)
+	} else {
+		s.writeHead(status, -1)
+	}
+}

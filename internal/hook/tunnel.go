@@ -1,0 +1,70 @@
+package hook
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+)
+
+// MayUpgrade reports whether the hook has to respond to a WebSocket handshake, which fetch may then pass on.
+func (f *frame) MayUpgrade() bool {
+	if f.hook != RequestHandler || f.late.begun() {
+		return false
+	}
+	r := f.s.r
+	return httpmsg.Connects(r) || r.ProtoMajor == 1 && strings.EqualFold(r.Header.Get("Upgrade"), "websocket")
+}
+
+// handshakeHeader converts the header of a WebSocket request over HTTP/2 or HTTP/3 to that of HTTP/1.1.
+func handshakeHeader(h http.Header) http.Header {
+	key := make([]byte, 16)
+	_, _ = rand.Read(key) // it never fails
+	h = h.Clone()
+	delete(h, ":protocol")
+	h.Set("Upgrade", "websocket")
+	h.Set("Sec-WebSocket-Key", base64.StdEncoding.EncodeToString(key))
+	return h
+}
+
+// tunnel completes the client's WebSocket handshake, and copies in both directions until one side closes.
+func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
+	defer upstream.Close() //nolint:errcheck // the tunnel has ended
+	from, to, err := s.upgrade()
+	if err != nil {
+		return fmt.Errorf("upgrade the connection: %w", err)
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_, _ = io.Copy(upstream, from) // the peers notice a missing close frame
+		_ = upstream.Close()
+	}()
+	_, _ = io.Copy(to, upstream)
+	_, _ = from.Close(), upstream.Close()
+	<-done
+	return nil
+}
+
+// upgrade sends the response to a handshake, and returns the two directions of the client's connection.
+func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
+	h, control := s.w.Header(), http.NewResponseController(s.w)
+	if httpmsg.Connects(s.r) {
+		h.Del("Sec-WebSocket-Accept")
+		s.writeHead(http.StatusOK, -1)
+		return s.r.Body, Flushing{s.w}, control.Flush()
+	}
+	h.Set("Connection", "Upgrade")
+	h.Set("Upgrade", "websocket")
+	s.w.WriteHeader(http.StatusSwitchingProtocols)
+	conn, buffered, err := control.Hijack()
+	if err != nil {
+		return nil, nil, err
+	}
+	_ = buffered.Flush() // copying then fails too
+	return replay{buffered.Reader, conn}, conn, nil
+}

@@ -1,0 +1,112 @@
+package fetch
+
+import (
+	"bufio"
+	"compress/flate"
+	"compress/gzip"
+	"compress/zlib"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// maxWindow is the maximum zstd window size, as recommended for HTTP by RFC 8878.
+const maxWindow = 8 << 20
+
+// codings maps the supported content codings to their decoders.
+var codings = map[string]func(io.Reader) (io.Reader, error){
+	"gzip":    func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
+	"x-gzip":  func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
+	"deflate": inflate,
+	"zstd": func(r io.Reader) (io.Reader, error) {
+		return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
+	},
+}
+
+// foreign lists the registered content codings that are not supported. Unregistered names, such as utf-8, are sender
+// errors and are ignored, as browsers do.
+var foreign = []string{"br", "compress", "x-compress", "dcb", "dcz", "exi", "pack200-gzip", "aes128gcm"}
+
+// ErrCoding is the cause when a script reads a body with an unsupported content coding.
+var ErrCoding = errors.New("expected gzip, deflate, zstd or identity")
+
+// inflate decodes deflate with the zlib wrapper that the standard requires, or without it, as some senders omit it.
+func inflate(r io.Reader) (io.Reader, error) {
+	b := bufio.NewReader(r)
+	if head, err := b.Peek(2); err == nil && (head[0]&0x0f != 8 || (int(head[0])<<8|int(head[1]))%31 != 0) {
+		return flate.NewReader(b), nil
+	}
+	return zlib.NewReader(b)
+}
+
+// Codings parses Content-Encoding values and returns the codings in decoding order.
+func Codings(encodings []string) ([]string, error) {
+	var list []string
+	for _, line := range encodings {
+		for name := range strings.SplitSeq(line, ",") {
+			name = strings.ToLower(strings.TrimSpace(name))
+			if slices.Contains(foreign, name) {
+				return nil, fmt.Errorf("its content-encoding is %q, %w", name, ErrCoding)
+			}
+			if codings[name] != nil {
+				list = append(list, name)
+			}
+		}
+	}
+	slices.Reverse(list)
+	return list, nil
+}
+
+// Decode returns a reader that removes the content codings, as [Codings] lists them, from r.
+func Decode(r io.Reader, list ...string) io.Reader {
+	for _, name := range list {
+		r = &decoding{from: r, coding: name}
+	}
+	return r
+}
+
+type decoding struct {
+	from, decoder io.Reader
+	coding        string
+}
+
+// Read implements io.Reader. It creates the decoder lazily, because a decoder starts reading as soon as it is
+// created.
+func (d *decoding) Read(p []byte) (int, error) {
+	if d.decoder == nil {
+		decoder, err := codings[d.coding](d.from)
+		if err != nil {
+			return 0, d.wrap(err)
+		}
+		d.decoder = decoder
+	}
+	n, err := d.decoder.Read(p)
+	return n, d.wrap(err)
+}
+
+func (d *decoding) wrap(err error) error {
+	if err == nil || err == io.EOF { //nolint:errorlint // readers return io.EOF unwrapped
+		return err
+	}
+	return fmt.Errorf("decode %s: %w", d.coding, err)
+}
+
+// decoded returns the body of a fetched response. net/http decodes only the gzip that it has asked for; this treats
+// other codings alike. A range and an unsupported coding stay as they are, with their header.
+func decoded(x *exchange) *source {
+	resp := x.resp
+	s := &source{r: resp.Body, size: resp.ContentLength, x: x}
+	list, err := Codings(resp.Header["Content-Encoding"])
+	whole := resp.StatusCode != http.StatusPartialContent && resp.StatusCode != http.StatusNotModified && resp.Request.Method != http.MethodHead
+	if s.coded = err != nil; len(list) > 0 && whole {
+		s.r, s.size = Decode(s.r, list...), -1
+		delete(resp.Header, "Content-Encoding")
+		delete(resp.Header, "Content-Length")
+	}
+	return s
+}

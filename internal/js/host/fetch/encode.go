@@ -1,0 +1,89 @@
+package fetch
+
+import (
+	"bytes"
+	"compress/gzip"
+	"net/http"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+// A script that sets Content-Encoding has either compressed the body, or expects the runtime to, as Cloudflare Workers
+// does. The first bytes tell which.
+
+const gzipMagic = "\x1f\x8b"
+
+// encoder writes a body so that it agrees with its Content-Encoding. It changes the Answer before its first write.
+type encoder struct {
+	answer *Answer
+	vm     *js.VM
+	emit   func([]byte) error
+
+	head    []byte // held until it shows the coding
+	decided bool
+	zip     *gzip.Writer // nil unless it compresses
+	zipped  bytes.Buffer
+}
+
+// write sends a chunk at once, because it may be an event. last ends the body.
+func (e *encoder) write(p []byte, last bool) error {
+	if !e.decided {
+		if p = append(e.head, p...); !last && (len(p) == 0 || string(p) == gzipMagic[:1]) {
+			e.head = p
+			return nil
+		}
+		e.decide(p)
+	}
+	if e.zip != nil {
+		e.zipped.Reset()
+		e.vm.Work(len(p), func() {
+			if _, _ = e.zip.Write(p); last { // a buffer does not fail
+				_ = e.zip.Close()
+			} else {
+				_ = e.zip.Flush()
+			}
+		})
+		p = e.zipped.Bytes()
+	}
+	if len(p) == 0 {
+		return nil
+	}
+	return e.emit(p)
+}
+
+func (e *encoder) decide(head []byte) {
+	e.decided = true
+	a := e.answer
+	coding := strings.ToLower(strings.Join(a.Header["Content-Encoding"], ","))
+	isGzip := coding == "gzip" || coding == "x-gzip"
+	switch {
+	case isGzip && bytes.HasPrefix(head, []byte(gzipMagic)):
+	case a.copied, !isGzip && isText(head):
+		delete(a.Header, "Content-Encoding")
+	case isGzip:
+		e.zip, a.Size = gzip.NewWriter(&e.zipped), -1
+	}
+}
+
+// isText reports whether a body begins with text, which no compressed format does.
+func isText(head []byte) bool {
+	const sample = 256
+	if len(head) == 1 || string(head) == "x^" { // may be empty Brotli, or a zlib header
+		return false
+	}
+	for i, r := range string(head[:min(len(head), sample)]) {
+		cut := i > utf8.UTFMax && i > min(len(head), sample)-utf8.UTFMax
+		if r == utf8.RuneError && !cut || r < ' ' && r != '\t' && r != '\n' && r != '\r' {
+			return false
+		}
+	}
+	return true
+}
+
+// declaresCoding reports whether a response claims that its whole body is compressed.
+func declaresCoding(status int, h http.Header) bool {
+	list, err := Codings(h["Content-Encoding"])
+	return status != http.StatusPartialContent && (err != nil || len(list) > 0)
+}

@@ -1,0 +1,109 @@
+package js
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dop251/goja"
+)
+
+// A call can end while its script still waits for something. The promise may be in a module variable, where the next
+// call would find it pending forever, or rejected because of another client. So a VM is reused only if all that is left
+// can still happen: timers are kept, and any other unfinished work retires the VM.
+
+const (
+	// maxKeptTimers and maxKeptIntervals bound what ended calls may leave on a VM.
+	maxKeptTimers    = 1000
+	maxKeptIntervals = 16
+)
+
+// Warnings about unfinished work. A pool logs each of them once.
+const (
+	warnCanceled = "a fetch or other operation was canceled because the hook ended first, and its VM was discarded: await it, or pass it to ctx.waitUntil"
+	warnTimer    = "a timer outlives its hook, so it runs only when its VM is used again: if it does more than change variables, pass a promise for it to ctx.waitUntil"
+	warnTimerIO  = "a timer that outlived its hook failed or needed a request, and its VM was discarded: clear it, or pass a promise for it to ctx.waitUntil"
+	warnTimers   = "too many timers outlived their hooks, and their VM was discarded: clear those that are no longer needed"
+)
+
+// SharedScope is the scope of a call whose timers outlive it. With any other scope, they end with the call.
+type SharedScope interface {
+	// Shared returns what [VM.Scope] is for the timers and continuations of earlier calls that run during this one.
+	Shared() any
+}
+
+// betweenCalls is the scope in which overdue timers run before a VM is lent again.
+type betweenCalls struct{ vm *VM }
+
+// Shared retires the VM, because the script is about to get an error that a new VM would not have seen.
+func (b betweenCalls) Shared() any {
+	b.vm.retired = true
+	return nil
+}
+
+// handOver decides what becomes of the unfinished work of a call that is ending.
+func (r *Run) handOver() {
+	vm := r.vm
+	l, timers := &vm.loop, &vm.loop.timers
+	switch {
+	case vm.share == nil: // the top level, which leaves the same on every VM
+	case vm.dead, !r.done, vm.own != nil && vm.own.Err() != nil:
+		vm.retired = true
+	case l.busy():
+		if vm.retired = true; r.err == nil {
+			vm.warning = warnCanceled
+		}
+	}
+	if len(timers.list) == 0 {
+		return
+	}
+	if _, keep := vm.scope.(SharedScope); !keep || vm.retired {
+		return
+	}
+	var read int64
+	if vm.bodies != nil {
+		read = vm.bodies.size.Load()
+	}
+	for _, e := range slices.Backward(timers.list) {
+		if !e.local {
+			e.context, e.foreign, e.holds, read = nil, true, e.holds+read, 0
+			timers.kept.insert(e)
+			vm.warning = warnTimer
+		}
+	}
+	if timers.kept.excessive(vm.limits.Body) {
+		vm.retired, vm.warning = true, warnTimers
+	}
+}
+
+// excessive reports whether timers cost too much to keep. maxHeld bounds the bodies that they may refer to.
+func (q timerQueue) excessive(maxHeld int64) bool {
+	intervals := 0
+	for i := range q {
+		if maxHeld -= q[i].holds; q[i].every > 0 {
+			intervals++
+		}
+	}
+	return len(q) > maxKeptTimers || intervals > maxKeptIntervals || maxHeld < 0
+}
+
+// catchUp runs the overdue timers of an idle VM, and reports whether it is still usable. They get a call of their own,
+// so that their failure is not that of a request.
+func catchUp(ctx context.Context, vm *VM) bool {
+	timers := &vm.loop.timers
+	if !timers.kept.due() {
+		return true
+	}
+	r := vm.begin(context.WithoutCancel(ctx), "", betweenCalls{vm})
+	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) {
+		for now := time.Now(); len(timers.kept) > 0 && !timers.kept[0].due.After(now) && !vm.retired && !vm.dead; {
+			timers.fire(vm, &timers.kept)
+		}
+		return goja.Undefined(), nil
+	}, nil)
+	failed := vm.retired || vm.dead || vm.loop.busy()
+	if r.End(); failed {
+		vm.warning = warnTimerIO
+	}
+	return !vm.retired && !vm.dead
+}
