@@ -222,6 +222,15 @@ func (ms *membership) serveReach(ctx context.Context, _ peer.Identity, in reachR
 	return struct{}{}, nil
 }
 
+// reachFrom has a member, which may be this one, call a server.
+func (a *autopilot) reachFrom(ctx context.Context, from raft.Server, in reachRequest) error {
+	if from.ID == a.id() {
+		_, err := a.serveReach(ctx, peer.Identity{}, in)
+		return err
+	}
+	return a.call(ctx, a.whereIs(from), "reach", in, nil)
+}
+
 // reached has every voter call a server at its configured address. It describes the first failure, or returns "".
 func (a *autopilot) reached(ctx context.Context, servers []raft.Server, id string, candidates []candidate) string {
 	target, ok := findServer(servers, id)
@@ -238,17 +247,8 @@ func (a *autopilot) reached(ctx context.Context, servers []raft.Server, id strin
 		}
 		voter, _ := findServer(servers, c.id)
 		wg.Go(func() {
-			var err error
 			in := reachRequest{id, string(target.Address)}
-			if voter.ID == a.id() {
-				var g nodeInfo
-				if g, err = a.ask(ctx, in.Address); err == nil && g.ID != id {
-					err = fmt.Errorf("server %s responds there", g.ID)
-				}
-			} else {
-				err = a.call(ctx, a.whereIs(voter), "reach", in, nil)
-			}
-			if err != nil {
+			if err := a.reachFrom(ctx, voter, in); err != nil {
 				problems[i] = fmt.Sprintf("voter %s cannot reach it at %s: %v", c.id, in.Address, err)
 			}
 		})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"go.uber.org/zap"
 
@@ -29,6 +28,9 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 		return s.completed.Load(), nil
 	}
 	if leader, _ := s.leading.get(); !leader.known() {
+		if s.db.ClusterID() != "" || s.rebuilt != "" {
+			return 0, errors.New("this node's data is incomplete, and there is no leader to catch up with")
+		}
 		return 0, errNotJoined
 	}
 	if until(ctx, func() bool { return !s.partial.Load() }) != nil {
@@ -37,13 +39,12 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	return s.completed.Load(), nil
 }
 
-// findPartial decides, before raft starts, whether the state has yet to catch up for the first time.
+// findPartial decides, before raft starts, whether the state has yet to catch up before it may be served.
 func (s *store) findPartial(c *Cluster) error {
 	if s.db.ClusterID() == "" && !c.mayBegin() {
 		return s.markPartial()
 	}
-	_, err := os.Stat(s.cfg.path(partialFile))
-	s.partial.Store(err == nil)
+	s.partial.Store(s.has(partialFile) || s.has(rebuildingFile))
 	return nil
 }
 
@@ -84,7 +85,7 @@ func (d *data) complete() {
 	if !d.partial.Load() {
 		return
 	}
-	err := atomicfile.Remove(d.cfg.path(partialFile))
+	err := errors.Join(atomicfile.Remove(d.cfg.path(partialFile)), atomicfile.Remove(d.cfg.path(rebuildingFile)))
 	if err == nil {
 		err = atomicfile.SyncDir(d.cfg.Dir)
 	}

@@ -127,10 +127,11 @@ const (
 
 // Names in the data directory.
 const (
-	serverIDFile  = "server-id"
-	clusterIDFile = "cluster-id"
-	joiningFile   = "joining"     // exists while a node without a log waits to be admitted
-	partialFile   = "catching-up" // exists until a joining node has caught up
+	serverIDFile   = "server-id"
+	clusterIDFile  = "cluster-id"
+	joiningFile    = "joining"     // exists while a node without a log waits to be admitted
+	partialFile    = "catching-up" // exists until a joining node has caught up
+	rebuildingFile = "rebuilding"  // exists until a lost state is as new as it was
 )
 
 func (c Config) withDefaults() Config {

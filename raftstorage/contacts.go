@@ -24,6 +24,10 @@ type contact struct {
 	missed  bool      // it has been logged as unreachable
 	problem string    // why this leader does not promote it or cannot reach it
 
+	echoed     time.Time // when it last responded to this server's pulse
+	failure    string    // why it has not for some time, or ""
+	failedTerm uint64    // the term in which it led then, or 0
+
 	refusal string // why it and this server reject each other's credentials
 	cluster string // its cluster ID, if that differs from ours
 }

@@ -18,7 +18,8 @@ import (
 type data struct {
 	cfg      Config
 	identity atomic.Pointer[raft.ServerID]
-	files    *disk.Log // nil in memory
+	files    *disk.Log         // nil in memory
+	commit   *disk.CommitIndex // nil in memory
 	logs     raft.LogStore
 	stable   raft.StableStore
 	db       *state.DB
@@ -27,7 +28,7 @@ type data struct {
 	pledge   *form.Pledge
 	upkeep   upkeep
 
-	partial   atomic.Bool   // the state has never caught up with the cluster
+	partial   atomic.Bool   // the state has never caught up with the cluster, or not since it was lost
 	completed atomic.Uint64 // the index at which it did, if in this process
 
 	rebuilt string                 // why the state was rebuilt, or ""

@@ -93,7 +93,7 @@ func (d *data) keepClusterID() error {
 	if id == "" {
 		return nil
 	}
-	err := errors.Join(atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), false), atomicfile.Remove(d.cfg.path(joiningFile)))
+	err := errors.Join(atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), true), atomicfile.Remove(d.cfg.path(joiningFile)))
 	if state.NoSpace(err) {
 		d.log().Warn("no space for the copy of the cluster's id", zap.Error(err)) // retried at the next start
 		return nil

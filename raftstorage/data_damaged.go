@@ -64,6 +64,7 @@ func (d *data) closeFiles() (err error) {
 		err = errors.Join(err, d.files.Close())
 		d.files = nil
 	}
+	err = errors.Join(err, d.commit.Close())
 	d.behind = false
 	d.upkeep.snapshotIndex.Store(0)
 	d.upkeep.taken.Store(0)
@@ -138,7 +139,7 @@ func setAside(cfg Config, now time.Time) (dir string, err error) {
 	if err := bound.Change(func(v *form.Promises) error { *v = form.Promises{Joining: strings.TrimSpace(string(id))}; return nil }); err != nil {
 		return dir, err
 	}
-	if err := move(append([]string{disk.LogFile, disk.SnapshotDir}, state.FileNames()...)...); err != nil {
+	if err := move(append([]string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile}, state.FileNames()...)...); err != nil {
 		return dir, err
 	}
 	return dir, move(clusterIDFile)

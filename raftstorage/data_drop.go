@@ -52,7 +52,7 @@ func (d *data) finishDrop() error {
 	if err != nil {
 		return err
 	}
-	if err := d.markPartial(); err != nil {
+	if err := errors.Join(d.markPartial(), d.commit.Reset()); err != nil {
 		return err
 	}
 	if !d.cfg.Memory {

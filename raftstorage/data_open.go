@@ -15,7 +15,7 @@ import (
 )
 
 // openFiles opens a data directory: the log first, because its lock covers the whole directory, then the state, which
-// is brought up to the newest snapshot if it is behind that.
+// is brought up to the newest snapshot and the committed entries after it.
 func (d *data) openFiles(c *Cluster) (err error) {
 	if d.files, err = disk.OpenLog(d.cfg.dir()); err != nil {
 		return err
@@ -26,6 +26,9 @@ func (d *data) openFiles(c *Cluster) (err error) {
 		return err
 	}
 	if d.pledge, err = form.Open(d.cfg.path(form.File)); err != nil {
+		return err
+	}
+	if d.commit, err = disk.ReadCommitIndex(d.cfg.dir()); err != nil {
 		return err
 	}
 	if err := d.resumeDrop(); err != nil {
@@ -52,10 +55,18 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if d.rebuilt = d.db.Rebuilt(); d.rebuilt == "" && d.db.Applied() == 0 && !fresh {
 		d.rebuilt = "state.db was missing"
 	}
+	if d.rebuilt != "" {
+		if err := d.markRebuilding(); err != nil {
+			return err
+		}
+	}
 	if err := d.bringUp(); err != nil {
 		return err
 	}
-	return d.checkTogether()
+	if err := d.checkTogether(); err != nil {
+		return err
+	}
+	return d.replay()
 }
 
 // openMemory opens a store without persistence.

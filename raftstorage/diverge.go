@@ -96,14 +96,17 @@ func (s *store) resync(ctx context.Context) error {
 	if header.Index < s.db.Applied() {
 		return fmt.Errorf("copy the state: the copy is at index %d, but this node is at index %d", header.Index, s.db.Applied())
 	}
-	// The log must not end before the state does.
+	// The committed log must not end before the state does.
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("the log does not catch up"))
 	defer cancel()
-	if err := until(ctx, func() bool { return s.raftNode.Load().raft.LastIndex() >= header.Index }); err != nil {
+	if err := until(ctx, func() bool { return s.raftNode.Load().raft.CommitIndex() >= header.Index }); err != nil {
 		return fmt.Errorf("copy the state: %w", err)
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return fmt.Errorf("copy the state: %w", err)
+	}
+	if err := s.commit.Advance(header.Index); err != nil {
+		return err
 	}
 	return s.db.Restore(f)
 }

@@ -26,7 +26,7 @@ func (f *fsm) Apply(entry *raft.Log) any { return f.ApplyBatch([]*raft.Log{entry
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	entries := make([]state.Entry, len(logs))
 	for i, l := range logs {
-		entries[i] = state.Entry{Index: l.Index, Term: l.Term, Data: l.Data, NoOp: l.Type != raft.LogCommand}
+		entries[i] = entryOf(l)
 	}
 	defer func(began time.Time) { f.m.s.cfg.Applied(time.Since(began)) }(time.Now())
 	f.m.s.applying.RLock()
@@ -36,6 +36,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.m.retrying.Retry("write state", func() error {
 		if f.m.ctx.Err() != nil {
 			return nil
+		}
+		if err := f.m.recordCommit(entries[len(entries)-1].Index); err != nil {
+			return err
 		}
 		if err := f.fill(entries[0].Index); err != nil {
 			return err
@@ -65,6 +68,10 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return answers
 }
 
+func entryOf(l *raft.Log) state.Entry {
+	return state.Entry{Index: l.Index, Term: l.Term, Data: l.Data, NoOp: l.Type != raft.LogCommand}
+}
+
 // Snapshot implements raft.FSM. It fails while storage is failing: raft would recreate a deleted data directory, and
 // the next start would find a snapshot without a log.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
@@ -89,6 +96,10 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err == nil {
 		f.m.s.upkeep.snapshotTaken(f.m.s.db.Applied())
 		f.m.s.followClusterID()
+		// The snapshot is durable already. The commit index only reveals if it is lost later.
+		if err := f.m.s.commit.Advance(f.m.s.db.Applied()); err != nil {
+			f.m.s.log().Warn("failed to record an installed snapshot", zap.Error(err))
+		}
 	}
 	return err
 }

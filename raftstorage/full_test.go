@@ -88,7 +88,11 @@ func TestBehindOnFailingDisk(t *testing.T) {
 			cfg, mend := fail(t, behind(t))
 			n, err := soon(t, cfg)
 			must(t, err)
-			if diff := cmp.Diff([]string{"s1"}, names(t, n, "service")); diff != "" {
+			want := []string{"s1", "s2"} // replaying the log writes only to the state
+			if name == "the state" {
+				want = want[:1]
+			}
+			if diff := cmp.Diff(want, names(t, n, "service")); diff != "" {
 				t.Errorf("services (-want +got):\n%s", diff)
 			}
 			_, err = n.Propose(t.Context(), service("s3", "http://a"))

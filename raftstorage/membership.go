@@ -31,6 +31,7 @@ type memberTiming struct {
 	silent    time.Duration // before an unresponsive server is logged
 	change    time.Duration // a change of the configuration
 	autopilot time.Duration // between checks for dead servers
+	alone     time.Duration // after the start, before silent peers count as down; their names may not resolve at first
 	deadVoter time.Duration // before an unresponsive voter is removed
 	deadEdge  time.Duration // the same for non-voters
 }
@@ -38,7 +39,7 @@ type memberTiming struct {
 func defaultMemberTiming() memberTiming {
 	return memberTiming{
 		ask: 2 * time.Second, joinFirst: time.Second, joinMost: 15 * time.Second,
-		pulse: 2 * time.Second, lead: 2 * time.Second, steady: steadyContact, silent: 5 * time.Second,
+		pulse: 2 * time.Second, lead: 2 * time.Second, steady: steadyContact, silent: 5 * time.Second, alone: 15 * time.Second,
 		change: 5 * time.Second, autopilot: 10 * time.Second, deadVoter: 24 * time.Hour, deadEdge: 72 * time.Hour,
 	}
 }
@@ -79,6 +80,7 @@ type membership struct {
 	autopilot *autopilot
 	nonce     string // identifies this process
 	level     int    // the highest supported feature level
+	started   time.Time
 	timing    memberTiming
 	finder    resolver
 
@@ -99,6 +101,7 @@ func (s *store) newMembership() *membership {
 	ms := &membership{
 		host: s, db: s.db, leading: &s.leading, addresses: &s.addresses, pledge: s.pledge,
 		nonce: randomHex(8), level: cmp.Or(s.cfg.level, state.FeatureLevel), timing: s.cfg.timing.members, finder: net.DefaultResolver,
+		started:  time.Now(),
 		joinNow:  make(chan struct{}, 1),
 		contacts: &contacts{self: s.id, addresses: &s.addresses, byID: map[string]*contact{}},
 	}

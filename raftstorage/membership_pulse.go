@@ -84,6 +84,10 @@ func (ms *membership) places(listed []string) []string {
 // tell sends the pulse to some addresses.
 func (ms *membership) tell(ctx context.Context, addresses []string) {
 	me := ms.nodeInfo()
+	var term uint64
+	if me.Leader != "" {
+		term = ms.raftNow().CurrentTerm()
+	}
 	answers := make(chan echo, len(addresses))
 	for _, address := range addresses {
 		go func() {
@@ -94,7 +98,7 @@ func (ms *membership) tell(ctx context.Context, addresses []string) {
 			if err != nil {
 				a = echo{}
 			}
-			ms.noteRefusal(address, err)
+			ms.notePulse(address, term, err)
 			answers <- a
 		}()
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -42,13 +43,28 @@ func (ms *membership) recordSource(run method) method {
 	}
 }
 
-// noteRefusal records whether the members at address and this node reject each other's credentials.
-func (ms *membership) noteRefusal(address string, err error) {
+// notePulse records the result of a pulse to the members at address. term is 0 if it was not sent to a leader.
+func (ms *membership) notePulse(address string, term uint64, err error) {
 	for _, server := range ms.servers() {
 		if ms.whereIs(server) == address {
-			ms.contacts.edit(string(server.ID), func(c *contact) { c.refusal = peer.Refusal(err) })
+			ms.contacts.edit(string(server.ID), func(c *contact) {
+				c.refusal = peer.Refusal(err)
+				if err == nil {
+					c.echoed, c.failure = time.Now(), ""
+				} else if time.Since(c.echoed) > missedPulses*ms.timing.pulse {
+					c.failure, c.failedTerm = fmt.Sprintf("at %s (%v)", address, unaddressed(err)), term
+				}
+			})
 		}
 	}
+}
+
+// leaderUnreachable explains why this node cannot call the leader whose heartbeats it receives, or returns "".
+func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
+	if c := ms.contacts.of(string(leader)); c.failure != "" && c.failedTerm == ms.raftNow().CurrentTerm() && leader != ms.id() {
+		return "this node cannot connect to the leader " + c.failure + ", so its writes fail: check the firewall and the leader's advertise address"
+	}
+	return ""
 }
 
 // noteTold records the problem that the leader reports for this server.

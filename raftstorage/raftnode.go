@@ -111,7 +111,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 // duties returns the leader's background loops. Their context is done when leadership is lost.
 func (m *raftNode) duties() []func(ctx context.Context) {
 	if m.networked {
-		return []func(context.Context){m.s.membership.autopilot.lead, m.s.restorer.tidy, m.s.expire}
+		return []func(context.Context){m.s.membership.autopilot.lead, m.s.membership.autopilot.yieldIfUnreachable, m.s.restorer.tidy, m.s.expire}
 	}
 	return []func(context.Context){m.s.membership.autopilot.leadAlone, m.s.restorer.tidy, m.s.expire}
 }

@@ -22,6 +22,8 @@ type Status struct {
 	Leader string
 	// LeaderAddress is where that is reached; "" without a cluster.
 	LeaderAddress string
+	// LeaderUnreachable says why this node cannot forward writes to that leader, or "".
+	LeaderUnreachable string
 	// Term is raft's term.
 	Term uint64
 	// LastIndex is the last entry of the log.
@@ -88,7 +90,7 @@ func (n *Node) Status() Status {
 		Apart:         s.membership.severed(),
 	}
 	if s.cluster.Load() != nil {
-		st.LeaderAddress = string(at)
+		st.LeaderAddress, st.LeaderUnreachable = string(at), s.membership.leaderUnreachable(leader)
 	}
 	m.inCluster(&st)
 	if taken := s.upkeep.taken.Load(); taken > 0 {

@@ -133,7 +133,7 @@ func (s *store) close() error {
 		errs = append(errs, s.db.Close())
 	}
 	if s.files != nil && stopped {
-		errs = append(errs, s.files.Close())
+		errs = append(errs, s.commit.Close(), s.files.Close())
 	}
 	if s.cfg.Memory && s.db != nil {
 		errs = append(errs, removeMemory(s.cfg.Dir))

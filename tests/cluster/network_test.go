@@ -190,3 +190,20 @@ func (w *network) limit(n *node, rate string) {
 		}
 	}
 }
+
+// blockPort silently drops what the other nodes send to the cluster port of a node, as a firewall would.
+func (w *network) blockPort(to *node) (unblock func()) {
+	w.t.Helper()
+	_, port, _ := strings.Cut(to.Raft, ":")
+	rules := func(verb string) {
+		for from := range w.hosts {
+			if from != to {
+				w.ip("-n", from.space, "neigh", "replace", w.prefix+".254", "lladdr", nobody, "dev", "eth0", "nud", "permanent")
+				w.ip("-n", from.space, "route", "replace", "default", "via", w.prefix+".254", "table", "7")
+				w.ip("-n", from.space, "rule", verb, "to", w.hosts[to].address, "dport", port, "table", "7")
+			}
+		}
+	}
+	rules("add")
+	return func() { rules("del") }
+}

@@ -137,7 +137,7 @@ func (n *node) start() error {
 	return nil
 }
 
-// kill ends the process as a power failure would.
+// kill ends the process at once. What it has written stays in the page cache.
 func (n *node) kill() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

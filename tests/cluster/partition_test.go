@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 // startNetwork starts n nodes on a network of their own.
@@ -241,5 +243,36 @@ func TestSlowFollower(t *testing.T) {
 		t.Errorf("p99 of writes: %v with a slow follower, %v before", during.at(99), before.at(99))
 	}
 	c.net.limit(slow, "")
+	c.settle(w)
+}
+
+// TestLeaderPortBlocked drops all packets to the leader's cluster port. Its own connections keep working, so Raft
+// notices nothing. The followers can write again within 25 s.
+func TestLeaderPortBlocked(t *testing.T) {
+	count := rounds(t, 1, 20)
+	c := startNetwork(t, 3)
+	c.collect(collection)
+	w := startPacedWorkload(t, c.nodes, 3, 100*time.Millisecond)
+	w.more(10)
+	var gaps spans
+	for range count {
+		leader := c.leader()
+		followers := c.others(leader)
+		w.use(followers)
+		unblock, began := c.net.blockPort(leader), time.Now()
+		c.leaderOf(followers)
+		c.must(each(followers, func(n *node) error {
+			return await(harness.Patience, func() error {
+				_, err := n.want(http.MethodPut, "/api/v1/namespace/"+n.name, "{}")
+				return err
+			})
+		}))
+		gaps = append(gaps, time.Since(began))
+		unblock()
+		c.complete(3)
+		w.use(c.nodes)
+		w.more(10)
+	}
+	c.bounded("write gap of the followers when the leader's port is blocked", gaps, 25*time.Second)
 	c.settle(w)
 }

@@ -35,7 +35,7 @@ type features struct {
 func startFeatures(c *cluster) *features {
 	f := &features{c: c, keys: map[string]bool{}, runs: map[string]bool{}, live: "good-0"}
 	f.quota = newQuotaClient(c)
-	c.put("route/default/keyed", map[string]any{"paths": []string{"/keyed"}, "use": []any{map[string]any{"key-auth": struct{}{}}, map[string]any{"caddy": "respond ok"}}})
+	c.putKeyedRoute()
 	a, err := c.nodes[0].want(http.MethodPost, "/api/v1/apply", answering(1, http.StatusOK, f.live))
 	c.must(err)
 	c.served(a.header.Get("X-DGate-Index"))
@@ -46,6 +46,10 @@ func startFeatures(c *cluster) *features {
 	f.repeat(time.Second, f.runCanary)
 	c.t.Cleanup(f.clients.Wait)
 	return f
+}
+
+func (c *cluster) putKeyedRoute() {
+	c.put("route/default/keyed", map[string]any{"paths": []string{"/keyed"}, "use": []any{map[string]any{"key-auth": struct{}{}}, map[string]any{"caddy": "respond ok"}}})
 }
 
 // repeat calls do with 1, 2 and so on, at least three times.

@@ -18,12 +18,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// soak is a cluster of three voters and a spare, whose clients use all replicated features.
+// soak is a cluster of three voters, a spare and an edge, whose clients use all replicated features.
 type soak struct {
 	*cluster
 	*features
-	load   *workload
-	random *rand.Rand
+	revoked *revocations
+	load    *workload
+	random  *rand.Rand
 }
 
 // fault returns when it has ended. The nodes that it has killed or stopped are started afterwards.
@@ -38,8 +39,11 @@ func faults() []fault {
 	return []fault{
 		{"kill the leader", 6, func(s *soak) { s.crash(s.leader()) }},
 		{"isolate a node", 4, func(s *soak) { n := s.victim(); s.partition([]*node{n}, s.others(n)) }},
-		{"kill all nodes", 1, func(s *soak) { s.crash(s.nodes...) }},
+		{"cut the power of all nodes", 2, func(s *soak) { s.cutPower(s.nodes...) }},
 		{"stop a node", 4, func(s *soak) { s.must(s.victim().Stop()) }},
+		{"kill all nodes", 1, func(s *soak) { s.crash(s.nodes...) }},
+		{"cut the power of a node", 3, func(s *soak) { s.cutPower(s.victim()) }},
+		{"cut the power of the edge", 2, func(s *soak) { s.cutPower(s.nodes[len(s.nodes)-1]) }},
 		{"kill a follower", 3, func(s *soak) { s.crash(s.follower()) }},
 		{"kill the leader and a follower", 2, func(s *soak) { s.crash(s.leader(), s.follower()) }},
 		{"kill a node during a snapshot", 2, func(s *soak) {
@@ -54,7 +58,7 @@ func faults() []fault {
 			s.hold(4 * time.Second)
 			s.must(n.resume())
 		}},
-		{"split two and two", 2, func(s *soak) {
+		{"split two and three", 2, func(s *soak) {
 			half := []*node{s.leader(), s.follower()}
 			s.partition(half, s.others(half...))
 		}},
@@ -87,6 +91,11 @@ func (s *soak) crash(nodes ...*node) {
 	s.quota.killed(nodes, len(nodes) == len(s.nodes))
 }
 
+func (s *soak) cutPower(nodes ...*node) {
+	s.revoked.cutPower(nodes...)
+	s.quota.killed(nodes, len(nodes) == len(s.nodes))
+}
+
 func (s *soak) partition(groups ...[]*node) {
 	s.net.cut(groups...)
 	s.hold(4 * time.Second)
@@ -113,18 +122,22 @@ func (s *soak) roles() map[string]string {
 }
 
 // TestSoak injects faults while clients use documents, keys, a quota, canaries and a schedule, and all nodes write
-// backups. No acknowledged write is lost, and no member is removed or demoted.
+// backups. No acknowledged write is lost, no revoked key returns, and no member is removed or demoted.
 func TestSoak(t *testing.T) {
 	count := rounds(t, 4, 500)
 	c := &cluster{t: t, net: newNetwork(t)}
 	backups := t.TempDir()
-	for _, n := range c.grow(4) {
+	c.grow(4)
+	c.addEdge()
+	for _, n := range c.nodes {
+		n.volatileDisk(t)
 		n.Backups = backups
 	}
 	c.must(each(c.nodes, (*node).start))
 	c.complete(3)
 	c.collect(collection)
 	s := &soak{cluster: c, features: startFeatures(c), random: seedtest.Rand(uint64(count), 1)}
+	s.revoked = &revocations{c: c, rejected: map[*node][]string{}}
 	s.load = startPacedWorkload(t, c.nodes, 6, 150*time.Millisecond)
 	members := s.roles()
 	if len(members) != len(c.nodes) {
@@ -145,6 +158,7 @@ func TestSoak(t *testing.T) {
 		f.inject(s)
 		injected[f.name]++
 		c.must(each(slices.DeleteFunc(slices.Clone(c.nodes), (*node).Running), (*node).start))
+		c.must(each(c.nodes, s.revoked.check))
 		c.complete(3)
 		s.load.more(10)
 		gaps = append(gaps, s.load.pause(began, s.load.now()))

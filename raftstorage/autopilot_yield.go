@@ -1,0 +1,102 @@
+package raftstorage
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"go.uber.org/zap"
+)
+
+// Raft needs only the connections that the leader opens. Followers forward writes over their own, so a leader whose port
+// is blocked would keep leading while all their writes fail.
+
+// missedPulses is how many pulses must be missing before a connection counts as broken.
+const missedPulses = 3
+
+// connectivity counts the members that could write if a server led, including that server.
+type connectivity struct{ voters, members int }
+
+func (c connectivity) exceeds(other connectivity) bool {
+	return cmp.Or(cmp.Compare(c.voters, other.voters), cmp.Compare(c.members, other.members)) > 0
+}
+
+// yieldIfUnreachable transfers leadership when followers cannot call this leader, and another voter is better connected.
+// Every transfer is a strict improvement, so a follower that can call no server causes none.
+func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
+	for sleep(ctx, a.timing.lead) {
+		servers := a.servers()
+		if !slices.ContainsFunc(servers, a.followsWithoutPulse) {
+			continue
+		}
+		best := a.bestConnected(ctx, servers)
+		if best.ID == a.id() || ctx.Err() != nil {
+			continue
+		}
+		a.log().Warn("other nodes cannot connect to this leader; transferring leadership. Check its cluster port and advertise address", a.named(best.ID, a.whereIs(best))...)
+		if err := a.handOver(string(best.ID)); err != nil {
+			a.log().Warn("failed to transfer leadership; retrying", zap.Error(err))
+		}
+	}
+}
+
+// followsWithoutPulse reports whether a server receives this leader's heartbeats, but has stopped calling it.
+func (a *autopilot) followsWithoutPulse(server raft.Server) bool {
+	c := a.contacts.of(string(server.ID))
+	return server.ID != a.id() && !c.follows.IsZero() && min(time.Since(c.follows), time.Since(c.called)) > missedPulses*a.timing.pulse
+}
+
+// bestConnected returns the voter that has working connections in both directions with the most members, and with a
+// quorum. This leader wins a tie.
+func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) raft.Server {
+	reaches := a.probeLinks(ctx, servers)
+	count := func(voter raft.ServerID) (c connectivity) {
+		for _, other := range servers {
+			if other.ID == voter || reaches[link{voter, other.ID}] && reaches[link{other.ID, voter}] {
+				c.members++
+				if other.Suffrage == raft.Voter {
+					c.voters++
+				}
+			}
+		}
+		return c
+	}
+	best, voters := raft.Server{ID: a.id()}, votersOf(servers)
+	for _, voter := range voters {
+		c := count(voter.ID)
+		if c.voters >= quorum(len(voters)) && c.exceeds(count(best.ID)) && a.contacts.of(string(voter.ID)).said.Storage == "" {
+			best = voter
+		}
+	}
+	return best
+}
+
+// link is one direction between two servers.
+type link struct{ from, to raft.ServerID }
+
+// probeLinks has the voters and all other members call each other.
+func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[link]bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*a.timing.ask)
+	defer cancel()
+	reaches := map[link]bool{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, from := range servers {
+		for _, to := range servers {
+			if from.ID == to.ID || from.Suffrage != raft.Voter && to.Suffrage != raft.Voter {
+				continue
+			}
+			wg.Go(func() {
+				err := a.reachFrom(ctx, from, reachRequest{string(to.ID), a.whereIs(to)})
+				mu.Lock()
+				defer mu.Unlock()
+				reaches[link{from.ID, to.ID}] = err == nil
+			})
+		}
+	}
+	wg.Wait()
+	return reaches
+}

@@ -1,0 +1,137 @@
+package raftstorage
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/hashicorp/raft"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
+)
+
+// A node never serves an older state than it has served before. It records the commit index before it applies an entry,
+// and replays the log up to that index when it opens, so it needs no leader after a power cut.
+
+// recordCommit ensures that a replay reaches index. A sole voter records nothing: its whole log is committed.
+func (m *raftNode) recordCommit(index uint64) error {
+	if recorded, _ := m.s.commit.Get(); index <= recorded {
+		return nil
+	}
+	if m.s.raftNode.Load() == m { // before that, m.raft may not be set
+		if m.s.soleVoter(raft.Configuration{Servers: m.servers()}) {
+			return nil
+		}
+		index = max(index, m.raft.CommitIndex()) // one sync for all batches that are queued
+	}
+	return m.s.commit.Advance(index)
+}
+
+// markRebuilding records that the state is older than what was served, in case the rebuild is interrupted.
+func (d *data) markRebuilding() error {
+	if err := atomicfile.Write(d.cfg.path(rebuildingFile), nil, true); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	return nil
+}
+
+// replay applies the committed entries that the state lacks, before raft starts. If a rebuilt state may still be older
+// than what was served, a marker file remains, and nothing is served until the node has caught up with a leader.
+func (d *data) replay() error {
+	_, last, err := d.logEnds()
+	if err != nil {
+		return err
+	}
+	last = max(last, d.upkeep.snapshotIndex.Load())
+	committed, err := d.lastAsSoleVoter(last)
+	if err != nil {
+		return err
+	}
+	recorded, known := d.commit.Get()
+	if recorded > last { // the log or a snapshot has lost entries
+		recorded, known = 0, false
+		if err := d.commit.Reset(); err != nil {
+			return err
+		}
+	}
+	if !known && committed < last && d.has(rebuildingFile) {
+		d.log().Error("the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
+			zap.String("file", d.cfg.path(disk.CommitFile)))
+		return errors.Join(os.Rename(d.cfg.path(rebuildingFile), d.cfg.path(partialFile)), atomicfile.SyncDir(d.cfg.Dir))
+	}
+	committed = max(committed, recorded)
+	if err := d.applyLog(committed); err != nil {
+		d.log().Error("failed to apply the committed log entries", zap.Error(err))
+		return nil // raft delivers them again
+	}
+	d.behind = d.behind && recorded < last
+	// An earlier release has recorded nothing.
+	if err := d.commit.Advance(d.db.Applied()); err != nil && !state.NoSpace(err) {
+		return err
+	}
+	return atomicfile.Remove(d.cfg.path(rebuildingFile))
+}
+
+// lastAsSoleVoter returns the last index up to last at which this server was the only voter, or 0. No other server can
+// have replaced the entries up to there.
+func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
+	snaps, err := d.snaps.List()
+	if err != nil {
+		return 0, fmt.Errorf("list snapshots: %w", err)
+	}
+	snapshot := d.upkeep.snapshotIndex.Load()
+	sole := len(snaps) > 0 && d.soleVoter(snaps[0].Configuration)
+	if sole {
+		index = snapshot
+	}
+	err = disk.Safely(func() error { // raft panics on a configuration that it cannot decode
+		for i := snapshot + 1; i <= last; i++ {
+			var entry raft.Log
+			if err := d.retrying.GetLog(i, &entry); err != nil {
+				return err
+			}
+			if entry.Type == raft.LogConfiguration {
+				sole = d.soleVoter(raft.DecodeConfiguration(entry.Data))
+			}
+			if sole {
+				index = i
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, d.cfg.dir().DamagedLog(err)
+	}
+	return index, nil
+}
+
+// applyLog applies the entries up to last that raft would deliver.
+func (d *data) applyLog(last uint64) error {
+	var batch []state.Entry
+	for i := max(d.db.Applied(), d.upkeep.snapshotIndex.Load()) + 1; i <= last; i++ {
+		var l raft.Log
+		if err := d.retrying.GetLog(i, &l); err != nil {
+			return fmt.Errorf("read log: %w", err)
+		}
+		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
+			batch = append(batch, entryOf(&l))
+		}
+		if len(batch) == 0 || len(batch) < fillBatch && i < last {
+			continue
+		}
+		if err := d.db.Apply(batch)[len(batch)-1].Err; isLocal(err) { // such an error fails all later entries, too
+			return err
+		}
+		batch = nil
+	}
+	return nil
+}
+
+// has reports whether a marker file may exist.
+func (d *data) has(name string) bool {
+	_, err := os.Stat(d.cfg.path(name))
+	return !errors.Is(err, os.ErrNotExist)
+}
