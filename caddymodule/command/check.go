@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,15 +29,19 @@ const (
 func checkCommand() *cobra.Command {
 	var names, env, envfiles []string
 	cmd := &cobra.Command{
-		Use: "check -f <file>…", Short: "Validate resource files and modules", GroupID: cli.GroupAuthors,
+		Use: "check -f <file>…", Short: "Validate resource files and modules, or a backup", GroupID: cli.GroupAuthors,
 		Long: `Validate resource files and modules without a server, reporting the same errors
 and warnings. Modules are compiled and policies are provisioned. Every referenced
 resource must be in the files, except for the namespace that -n names. Variables
 and files that hold secrets, keys, tokens and certificates may be missing.
 
+Before an upgrade, run the new binary on a backup. It lists the resources that it
+would reject, warn about or handle differently. It needs no encryption key, and
+does not check secret values or documents.
+
 Exits with 0 if everything is valid, 1 if there are errors, and 2 if there are
 only warnings. -o json lists them with their locations.`,
-		Example: "  caddy dgate check -f gateway.yaml",
+		Example: "  caddy dgate check -f gateway.yaml\n  caddy dgate check -f dgate.backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if names = append(names, args...); len(names) == 0 {
 				return errors.New("no files; specify them with -f <file>")
@@ -48,7 +53,7 @@ only warnings. -o json lists them with their locations.`,
 			return check(cmd, names, env, namespace)
 		},
 	}
-	cmd.Flags().StringArrayVarP(&names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated")
+	cmd.Flags().StringArrayVarP(&names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated")
 	cmd.Flags().StringSliceVar(&env, "env", nil, "environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated")
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().Bool("follow", false, "")
@@ -57,8 +62,28 @@ only warnings. -o json lists them with their locations.`,
 }
 
 func check(cmd *cobra.Command, names, env []string, namespace string) error {
+	stdin := bufio.NewReader(cmd.InOrStdin())
+	cmd.SetIn(stdin)
+	for _, name := range names {
+		switch backup, err := isBackup(name, stdin); {
+		case err != nil:
+			return err
+		case backup && (len(names) > 1 || cmd.Flags().Changed("namespace")):
+			return fmt.Errorf("%s is a backup, which is checked as a whole: omit other files and -n", name)
+		case backup:
+			return checkBackup(cmd, name, env)
+		}
+	}
 	files, warnings, err := try(cmd, names, env, namespace)
-	all := findingsOf(files.Resources, warnings, err)
+	err = report(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources))
+	if len(files.Missing) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "))
+	}
+	return err
+}
+
+// report prints the findings about a number of resources, and returns the exit code as an error.
+func report(cmd *cobra.Command, all []finding, resources int) error {
 	if format, _ := cmd.Flags().GetString("output"); cmd.Flags().Changed("output") { // every command has it
 		if format != "json" {
 			return fmt.Errorf("check prints text, or json with -o json, and not %s", format)
@@ -72,16 +97,13 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 		out := cmd.ErrOrStderr()
 		writeFindings(out, styleOf(out), all)
 		if len(all) == 0 {
-			fmt.Fprintf(cmd.OutOrStdout(), "%d resources are valid\n", len(files.Resources))
+			fmt.Fprintf(cmd.OutOrStdout(), "%d resources are valid\n", resources)
 		}
 	}
-	if len(files.Missing) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "))
-	}
 	switch {
-	case err != nil:
+	case slices.ContainsFunc(all, func(f finding) bool { return f.Level == "error" }):
 		return cli.Exit(exitErrors, "")
-	case len(warnings) > 0:
+	case len(all) > 0:
 		return cli.Exit(exitWarnings, "")
 	}
 	return nil

@@ -21,6 +21,7 @@ func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 	defer s.Release()
 	m := s.meta
 	m.ids, m.forgot, m.chunkBytes, m.ahead, m.taken = 0, 0, 0, 0, at.UnixNano()
+	m.writer = FeatureLevel
 	err = writeFramed(w, backupMagic, &m, func(out *recordWriter) error {
 		if err := s.resources(out, func(kind string) bool { return !slices.Contains(clusterKinds, kind) }); err != nil {
 			return err
@@ -32,6 +33,9 @@ func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 	}
 	return m.header(), nil
 }
+
+// IsBackup reports whether a file that begins with start claims to be a backup.
+func IsBackup(start []byte) bool { return strings.HasPrefix(string(start), backupMagic) }
 
 // VerifyBackup reads a whole backup and checks that it is complete and undamaged, and that this version understands
 // every resource in it. It returns the number of resources by kind.
@@ -60,9 +64,8 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	return header, counts, nil
 }
 
-// ScanBackup calls visit for each resource of a backup whose kind is wanted. related reports whether the backup is of
-// this cluster, or of the one that this cluster was restored or recovered from.
-func (db *DB) ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) error) (related bool, err error) {
+// ScanBackup calls visit for each resource of a backup whose kind is wanted.
+func ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) error) (SnapshotHeader, error) {
 	m, err := readBackup(r, func(key resource.Key, value []byte) error {
 		if !wanted(key.Kind) {
 			return nil
@@ -74,9 +77,9 @@ func (db *DB) ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(
 		return visit(s.record(key))
 	}, func(section, []byte, []byte) error { return nil })
 	if err != nil {
-		return false, fmt.Errorf("read backup: %w", err)
+		return SnapshotHeader{}, fmt.Errorf("read backup: %w", err)
 	}
-	return m.sealID() == db.SealID(), nil
+	return m.header(), nil
 }
 
 // readBackup calls add for each resource of a backup, then history for each history record. It checks the backup's

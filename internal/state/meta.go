@@ -20,6 +20,7 @@ type meta struct {
 	clusterID   string
 	origin      string // what encrypted values are bound to, if not to clusterID
 	taken       int64  // of a backup only: when it was made, nanoseconds since 1970
+	writer      uint64 // of a backup only: the feature level of the release that made it
 	changes     uint64 // how many resources were changed, ever
 	hash        [sha256.Size]byte
 	latest      [16]byte // id of the last command that changed something
@@ -32,8 +33,11 @@ type meta struct {
 	history, historyBytes uint64
 }
 
-// metaTaken is in the ignorable range, so older versions skip it.
-const metaTaken = ignorable + 1
+// These fields are in the ignorable range, so older versions skip them.
+const (
+	metaTaken  = ignorable + 1
+	metaWriter = ignorable + 2
+)
 
 func (m *meta) encode() []byte {
 	b := appendVarint(nil, 1, m.format)
@@ -52,6 +56,7 @@ func (m *meta) encode() []byte {
 	b = appendVarint(b, 14, m.history)
 	b = appendVarint(b, 16, m.historyBytes)
 	b = appendVarint(b, metaTaken, uint64(m.taken))
+	b = appendVarint(b, metaWriter, m.writer)
 	return appendChecksum(b)
 }
 
@@ -98,6 +103,8 @@ func decodeMeta(value []byte) (meta, error) {
 			m.history, err = f.varint()
 		case 16:
 			m.historyBytes, err = f.varint()
+		case metaWriter:
+			m.writer, err = f.varint()
 		case metaTaken:
 			var v uint64
 			v, err = f.varint()

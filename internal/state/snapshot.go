@@ -56,6 +56,8 @@ type SnapshotHeader struct {
 	Taken time.Time
 	// Level is the [FeatureLevel] that the resources of a backup need. Only [VerifyBackup] sets it.
 	Level int
+	// WriterLevel is the [FeatureLevel] of the release that made a backup, or 0 if that was below 14.
+	WriterLevel int
 }
 
 // Snapshot is a point-in-time view of the state. It keeps the database from reusing space, so release it promptly.
@@ -109,7 +111,7 @@ func (s *Snapshot) Header() SnapshotHeader { return s.meta.header() }
 func (m *meta) header() SnapshotHeader {
 	h := SnapshotHeader{Index: m.index, Term: m.term, ClusterID: m.clusterID, SealID: m.sealID()}
 	if m.taken != 0 {
-		h.Taken = time.Unix(0, m.taken).UTC()
+		h.Taken, h.WriterLevel = time.Unix(0, m.taken).UTC(), int(m.writer)
 	}
 	return h
 }

@@ -29,7 +29,7 @@ func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
 		empty = empty && (!public || kind == "namespace") // every cluster starts with a namespace
 		return credential(resource.Key{Kind: kind})
 	}
-	related, err := db.ScanBackup(backup, wanted, func(was state.Record) error {
+	header, err := state.ScanBackup(backup, wanted, func(was state.Record) error {
 		reason, err := revocation(db, was)
 		if reason != "" {
 			found = append(found, revival{was.Key, reason})
@@ -45,7 +45,7 @@ func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
 	var unknown []string
 	for _, r := range found {
 		switch {
-		case related:
+		case header.SealID == db.SealID(): // this cluster, or the one that it was restored or recovered from
 			warnings = append(warnings, fmt.Sprintf("the restore revives %s, which was %s after the backup", r.key, r.reason))
 		case r.key.Kind != "secret": // its ciphertext always differs in another cluster
 			unknown = append(unknown, r.key.String())

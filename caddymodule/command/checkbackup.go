@@ -1,0 +1,145 @@
+package command
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// sniffSize is enough to recognize a backup, also an encrypted one.
+const sniffSize = 32
+
+// isBackup reports whether a file begins like a backup. It consumes no input.
+func isBackup(name string, stdin *bufio.Reader) (bool, error) {
+	in := stdin
+	if name != manifest.Stdin {
+		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+			return false, nil // it is a pattern, a directory or a pipe
+		}
+		f, err := os.Open(name)
+		if err != nil {
+			return false, nil // the reader of resource files reports it
+		}
+		defer f.Close()
+		in = bufio.NewReader(f)
+	}
+	start, _ := in.Peek(sniffSize) // a shorter file is fine
+	if bytes.HasPrefix(start, []byte("age-encryption.org/")) || bytes.HasPrefix(start, []byte("-----BEGIN AGE ")) {
+		return false, fmt.Errorf("%s is encrypted; use: age -d -i <identity> <file> | caddy dgate check -f -", name)
+	}
+	return state.IsBackup(start), nil
+}
+
+// checkBackup reports what this version rejects, warns about or handles differently in the resources of a backup.
+func checkBackup(cmd *cobra.Command, name string, env []string) error {
+	in := cmd.InOrStdin()
+	if name != manifest.Stdin {
+		f, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		in = f
+	}
+	objs, level, err := readBackup(in)
+	if err != nil {
+		return report(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0)
+	}
+	all := findingsOf(nil, upgradeWarnings(objs, level), nil)
+	found, err := tryStored(cmd.Context(), objs, env)
+	if all = append(all, found...); err != nil {
+		all = append(all, finding{Level: "error", Message: "the remaining resources were not checked: " + err.Error()})
+	}
+	if level < state.FeatureLevel {
+		defer fmt.Fprintln(cmd.ErrOrStderr(), "the backup is from an earlier release: for changes that affect all routes, see Upgrading in the changelog")
+	}
+	return report(cmd, all, len(objs))
+}
+
+// readBackup returns the resources of a backup in dependency order, without documents and secret values, and a lower
+// bound of the feature level of the release that wrote it.
+func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
+	byKind := map[string][]resource.Object{}
+	header, err := state.ScanBackup(in, func(kind string) bool { return !state.Internal(kind) }, func(rec state.Record) error {
+		obj, err := rec.Object()
+		if err != nil {
+			return fmt.Errorf("%s: %w", rec.Key, err)
+		}
+		kind := resource.MustKind(rec.Key.Kind)
+		if kind.Scope == resource.InCollection {
+			return nil
+		}
+		for _, field := range resource.SecretFields(obj) {
+			if *field.Value != "" {
+				*field.Value = resource.Redacted
+			}
+		}
+		level, byKind[kind.Name] = max(level, kind.LevelOf(rec.Data)), append(byKind[kind.Name], obj)
+		return nil
+	})
+	if err == nil && header.WriterLevel > state.FeatureLevel {
+		err = errors.New("it was written by a newer release; check it with that release or a later one")
+	}
+	for _, kind := range resource.All {
+		objs = append(objs, byKind[kind.Name]...)
+	}
+	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelTokens)), err
+}
+
+// tryStored validates resources in batches. A batch with errors is stored all the same, as it is on an upgraded node, so
+// that it hides no later finding.
+func tryStored(ctx context.Context, objs []resource.Object, env []string) (all []finding, err error) {
+	batches, err := cli.Batches(objs)
+	if err != nil {
+		return nil, err
+	}
+	options := offline.Options{Directives: []string{"*"}} // the server that stored them has allowed them
+	options.Settings.Gateway.Env = env
+	g, err := offline.New(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, g.Close()) }()
+	for n, batch := range batches {
+		changes, ops := make([]change.Change, len(batch)), make([]state.Op, len(batch))
+		listed := make(manifest.Resources, len(batch))
+		for i, obj := range batch {
+			if ops[i], err = state.Put(obj, state.Condition{}); err != nil {
+				return all, err
+			}
+			changes[i] = change.Change{Object: obj, Kept: true}
+			listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()} // equal errors in one place would be merged
+		}
+		plan, rejected := g.Writer().Plan(ctx, changes...)
+		if rejected != nil {
+			rejected = listed.Locate(rejected)
+		}
+		for _, f := range findingsOf(nil, plan.Warnings, rejected) {
+			if f.File != "" && !strings.HasPrefix(f.Message, f.File) {
+				f.Message = f.File + ": " + f.Message
+			}
+			all = append(all, finding{Level: f.Level, Message: f.Message})
+		}
+		if n < len(batches)-1 {
+			if _, err := g.Writer().Store.Propose(ctx, ops...); err != nil {
+				return all, err
+			}
+		}
+	}
+	return all, nil
+}

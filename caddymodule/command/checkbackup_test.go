@@ -1,0 +1,109 @@
+package command
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// backupOf returns a backup with resources that were not validated.
+func backupOf(t *testing.T, objs ...resource.Object) []byte {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	db, err := state.Open(t.TempDir(), state.Options{})
+	must(err)
+	defer db.Close()
+	for i, obj := range append([]resource.Object{&resource.Namespace{Name: "default"}}, objs...) {
+		op, err := state.Put(obj, state.Condition{})
+		must(err)
+		data, err := (&state.Command{Ops: []state.Op{op}, Time: time.Now()}).Encode()
+		must(err)
+		must(db.Apply([]state.Entry{{Index: uint64(i + 1), Term: 1, Data: data}})[0].Err)
+	}
+	var backup bytes.Buffer
+	_, err = db.Backup(&backup, time.Now())
+	must(err)
+	return backup.Bytes()
+}
+
+func routeWith(name, path, use string) *resource.Route {
+	return &resource.Route{Name: name, Namespace: "default", Paths: []string{path}, Methods: []string{"*"}, Use: json.RawMessage(use)}
+}
+
+func checkInput(t *testing.T, input []byte) string {
+	t.Helper()
+	var out bytes.Buffer
+	cmd := checkCommand()
+	cmd.SetContext(t.Context())
+	cmd.SetIn(bytes.NewReader(input))
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	err := check(cmd, []string{"-"}, nil, "default")
+	return fmt.Sprint(out.String(), err)
+}
+
+func TestCheckBackup(t *testing.T) {
+	valid := backupOf(t, routeWith("files", "/{name}.pdf", `[{"caddy":"vars a b"},{"caddy":"respond ok"}]`))
+	for name, tt := range map[string]struct {
+		input []byte
+		want  []string
+	}{
+		"valid":     {valid, []string{"2 resources are valid\n<nil>"}},
+		"truncated": {valid[:len(valid)-9], []string{"error: -: read backup"}},
+		"encrypted": {[]byte("age-encryption.org/v1\n"), []string{"age -d"}},
+		"rejected": {
+			backupOf(t, routeWith("a", "/a", `[{"plugin":{}}]`), routeWith("b", "/b", `[{"plugin":{}}]`)),
+			[]string{"error: route default/a: ", "error: route default/b: "},
+		},
+	} {
+		got := checkInput(t, tt.input)
+		for _, want := range tt.want {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: got %q, want %q", name, got, want)
+			}
+		}
+	}
+}
+
+func TestCheckReleasedBackups(t *testing.T) {
+	for format := 1; format <= 3; format++ {
+		backup, err := os.ReadFile(fmt.Sprintf("../../tests/testdata/formats/%d/backup", format))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := checkInput(t, backup); strings.Contains(got, "error: ") || !strings.Contains(got, "from an earlier release") {
+			t.Errorf("format %d: %s", format, got)
+		}
+	}
+}
+
+func TestUpgradeWarnings(t *testing.T) {
+	const guard = `[{"key-auth":{}}]`
+	guarded, pdf := routeWith("version", "/npm/{package}/{version}", guard), routeWith("pdf", "/{name}.pdf", "[]")
+	for name, tt := range map[string]struct {
+		level int
+		objs  []resource.Object
+		want  string
+	}{
+		"public sibling":    {state.LevelTokens, []resource.Object{guarded, routeWith("package", "/npm/{package}", "[]")}, "literally. This may affect route default/version"},
+		"guarded sibling":   {state.LevelTokens, []resource.Object{guarded, routeWith("package", "/npm/{package}", guard)}, ""},
+		"before the change": {state.LevelTrials, []resource.Object{pdf}, "final.pdf. This may affect route default/pdf"},
+		"after the change":  {state.LevelTokens, []resource.Object{pdf}, ""},
+	} {
+		if got := strings.Join(upgradeWarnings(tt.objs, tt.level), "\n"); !strings.HasSuffix(got, tt.want) || tt.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// behaviorChange is an entry of the changelog's Upgrading sections that concerns particular routes.
+type behaviorChange struct {
+	level   int // the feature level that came with it
+	effect  string
+	affects func(storedRoute) bool
+}
+
+// storedRoute is a route with all that applies to its requests.
+type storedRoute struct {
+	*resource.Route
+	service *resource.Service // or nil
+	steps   []storedStep      // of its namespace, its service and itself
+	// besideUnchecked is true if another route of its namespace has a parameter or wildcard, and lacks a step of
+	// this one that can reject requests.
+	besideUnchecked bool
+}
+
+type storedStep struct {
+	resource.Step
+	rejects bool
+}
+
+// suffixedParameter matches a path pattern such as /{name}.pdf.
+var suffixedParameter = regexp.MustCompile(`\{\w+\}[^/]`)
+
+var behaviorChanges = []behaviorChange{
+	{state.LevelAccess, "a parameter that text follows matches more paths: /{name}.pdf also matches /q3.final.pdf", func(r storedRoute) bool {
+		return slices.ContainsFunc(r.Paths, suffixedParameter.MatchString)
+	}},
+	{state.LevelAccess, "HEAD requests must pass the steps of the route for GET, even if a wider route matches", func(r storedRoute) bool {
+		return r.besideUnchecked && slices.Contains(r.Methods, "GET") && !slices.Contains(r.Methods, "HEAD")
+	}},
+	{state.LevelAccess, "the cors step of a route or service replaces that of the namespace", func(r storedRoute) bool {
+		return r.count(func(s storedStep) bool { return s.Policy == "cors" }) > 1
+	}},
+	{state.LevelAccess, "required claims must match whole values; only scope and scp are split at spaces", func(r storedRoute) bool {
+		return r.hasOption("jwt", "claims") || r.hasOption("oidc", "claims")
+	}},
+	{state.LevelAccess, "an unset placeholder in a condition equals '' instead of skipping the step", func(r storedRoute) bool {
+		return r.count(func(s storedStep) bool { return strings.Contains(s.When, "{") }) > 0
+	}},
+	{state.LevelAccess, "validate enforces header names with capitals", func(r storedRoute) bool {
+		return r.hasOption("validate", "headers")
+	}},
+	{state.LevelDeny, "a request for another route must pass these routes' steps, or gets 400, if an upstream could read its path as theirs, " +
+		"as with %2F or //; set literalPaths on the service if it takes paths literally", func(r storedRoute) bool {
+		return r.besideUnchecked
+	}},
+	{state.LevelDeny, "a conditional step also runs if its condition holds for the upper-case method, for GET in place of HEAD, " +
+		"or for one value of a repeated parameter, header or cookie", func(r storedRoute) bool {
+		return r.count(func(s storedStep) bool { return s.rejects && s.When != "" }) > 0
+	}},
+	{state.LevelDeny, "cache stores no response for which a hook or a step has read the client's headers or identity", func(r storedRoute) bool {
+		reads := func(s storedStep) bool {
+			return s.Module != "" || s.Policy == "caddy" && strings.Contains(string(s.Options), "request_header") || strings.Contains(s.When, "header_regexp")
+		}
+		return r.count(func(s storedStep) bool { return s.Policy == "cache" }) > 0 && len(r.Modules)+r.count(reads) > 0
+	}},
+	{state.LevelDeny, "a 4xx status in the service's retryOn no longer makes an upstream unhealthy", func(r storedRoute) bool {
+		return r.service != nil && slices.ContainsFunc(r.service.RetryOn, func(status int) bool { return status < 500 })
+	}},
+}
+
+func (r storedRoute) count(matches func(storedStep) bool) (n int) {
+	for _, s := range r.steps {
+		if matches(s) {
+			n++
+		}
+	}
+	return n
+}
+
+func (r storedRoute) hasOption(policy, name string) bool {
+	return slices.ContainsFunc(r.steps, func(s storedStep) bool {
+		var options map[string]json.RawMessage
+		return s.Policy == policy && json.Unmarshal(s.Options, &options) == nil && options[name] != nil
+	})
+}
+
+// upgradeWarnings names the routes whose requests a release of the given feature level may have handled differently.
+func upgradeWarnings(objs []resource.Object, level int) (warnings []string) {
+	routes := storedRoutes(objs)
+	for _, change := range behaviorChanges {
+		var names []string
+		for _, r := range routes {
+			if level < change.level && change.affects(r) {
+				names = append(names, r.Key().String())
+			}
+		}
+		if len(names) > 0 {
+			warnings = append(warnings, fmt.Sprintf("changed behavior: %s. This may affect %s", change.effect, strings.Join(names, ", ")))
+		}
+	}
+	return warnings
+}
+
+// storedRoutes returns the routes among resources that are in dependency order.
+func storedRoutes(objs []resource.Object) (routes []storedRoute) {
+	steps, services := map[resource.Key][]storedStep{}, map[resource.Key]*resource.Service{}
+	for _, obj := range objs {
+		if holder, ok := obj.(resource.PolicyHolder); ok {
+			for _, s := range holder.Steps() {
+				steps[obj.Key()] = append(steps[obj.Key()], storedStep{s, !s.Traits().NeverRejects})
+			}
+		}
+		switch o := obj.(type) {
+		case *resource.Service:
+			services[o.Key()] = o
+		case *resource.Route:
+			namespace, service := resource.MustKind("namespace").KeyOf(o.Namespace), resource.MustKind("service").KeyOf(o.Namespace, o.Service)
+			routes = append(routes, storedRoute{Route: o, service: services[service], steps: slices.Concat(steps[namespace], steps[service], steps[o.Key()])})
+		}
+	}
+	markUnchecked(routes)
+	return routes
+}
+
+// markUnchecked sets besideUnchecked. Only a route with parameters or a wildcard can match an ambiguous path.
+func markUnchecked(routes []storedRoute) {
+	type use struct{ namespace, step string }
+	useOf := func(r storedRoute, s storedStep) use {
+		return use{r.Namespace, strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00")}
+	}
+	wide, having := map[string]int{}, map[use]int{}
+	for _, r := range routes {
+		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {
+			continue
+		}
+		wide[r.Namespace]++
+		seen := map[use]bool{}
+		for _, s := range r.steps {
+			if u := useOf(r, s); !seen[u] {
+				seen[u] = true
+				having[u]++
+			}
+		}
+	}
+	for i, r := range routes {
+		routes[i].besideUnchecked = r.count(func(s storedStep) bool { return s.rejects && having[useOf(r, s)] < wide[r.Namespace] }) > 0
+	}
+}
