@@ -60,6 +60,12 @@ func (c *call) identify() error {
 		return err
 	}
 	token, err := storedToken(db, v.bearer)
+	if app, ok := c.app.(clusteredApp); ok && token != nil { // an incomplete state may have a token that was deleted later
+		if err := app.AwaitResources(ctx); err != nil {
+			return resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)
+		}
+		token, err = storedToken(db, v.bearer) // the node may have caught up meanwhile
+	}
 	switch {
 	case err != nil:
 		return err

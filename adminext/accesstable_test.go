@@ -86,7 +86,7 @@ func needed(endpoint string) string {
 	shows := method == "GET" || slices.Contains([]string{"/api/v1/explain", "/raftadmin/VerifyLeader", "/raftadmin/Barrier"}, path)
 	command, raft := strings.CutPrefix(path, "/raftadmin/")
 	switch {
-	case slices.Contains([]string{"/healthz", "/health", "/readyz", "/readyz/traffic"}, path), strings.HasPrefix(path, "/console/"):
+	case slices.Contains([]string{"/healthz", "/health", "/readyz", "/readyz/traffic", "/readyz/startup"}, path), strings.HasPrefix(path, "/console/"):
 		return ""
 	case strings.HasPrefix(path, "/api/v1/token"), slices.Contains([]string{"/cluster/token", "/cluster/backup", "/cluster/restore", "/cluster/restore/preview"}, path):
 		return "admin"

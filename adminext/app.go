@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
@@ -112,6 +113,8 @@ type Status struct {
 	Halted string `json:"halted,omitempty"`
 	// Secrets is why secrets cannot be read, empty if they can.
 	Secrets string `json:"secrets,omitempty"`
+	// SelfCheck lists what does not work on this node. It is empty if the self-check passes.
+	SelfCheck adminapi.Faults `json:"selfCheck"`
 	// Rebuilt is why the node rebuilt its state at startup, if it did.
 	Rebuilt string `json:"rebuilt,omitempty"`
 	// Backup describes this node's scheduled backups, if it has any.

@@ -1,10 +1,12 @@
 package adminext
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -81,7 +83,7 @@ func (w *laterWriter) Write(data []byte) (int, error) {
 	return w.c.w.Write(data)
 }
 
-// clusterRestore replaces the state with the backup in the request body. It warns about the credentials that this revives.
+// clusterRestore replaces the state with the backup in the request body.
 func clusterRestore(c *call) (*reply, error) {
 	c.audit("restoring a backup")
 	var warnings []string
@@ -92,7 +94,7 @@ func clusterRestore(c *call) (*reply, error) {
 		go func() {
 			defer close(forwarded)
 			tee := &errorKeeper{r: io.TeeReader(body, w)}
-			warnings, _ = history.Revived(c.db, tee) // the store reports a damaged backup
+			warnings, _ = c.restoreWarnings(tee) // the store reports a damaged backup
 			_, err := io.Copy(io.Discard, tee)
 			w.CloseWithError(err)
 		}()
@@ -110,6 +112,28 @@ func clusterRestore(c *call) (*reply, error) {
 	}
 	c.warn(warnings)
 	return c.done(nil, warnings...)
+}
+
+// restoreWarnings names the secrets of a backup that this node cannot decrypt, and the credentials that it revives.
+func (c *call) restoreWarnings(backup io.Reader) ([]string, error) {
+	keys, ok := c.app.Operations().(interface {
+		Unreadable(io.Reader) ([]string, error)
+	})
+	if !ok {
+		return history.Revived(c.db, backup)
+	}
+	var unreadable []string
+	var failed error
+	var wg sync.WaitGroup
+	copied, w := io.Pipe()
+	wg.Go(func() {
+		unreadable, failed = keys.Unreadable(copied)
+		_, _ = io.Copy(io.Discard, copied) // after an error, the writer must not block
+	})
+	revived, err := history.Revived(c.db, io.TeeReader(backup, w))
+	_ = w.Close()
+	wg.Wait()
+	return append(unreadable, revived...), cmp.Or(err, failed)
 }
 
 // errorKeeper repeats the first error of a reader.
@@ -131,7 +155,7 @@ func (k *errorKeeper) Read(p []byte) (n int, err error) {
 func previewRestore(c *call) (*reply, error) {
 	var warnings []string
 	err := c.readBackup(func(body io.Reader) (err error) {
-		warnings, err = history.Revived(c.db, body)
+		warnings, err = c.restoreWarnings(body)
 		return err
 	})
 	if err != nil {

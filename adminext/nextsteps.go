@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 )
 
 // lagWarning is how many log entries a member may lag before the status reports it.
 const lagWarning = 1000
 
-// shownServices is how many problems of services are suggested as next steps.
+// shownServices is how many problems of services, and of modules, are suggested as next steps.
 const shownServices = 10
 
 // nextSteps returns suggested actions for the operator, most important first.
@@ -46,6 +48,20 @@ func nextSteps(s Status) []string {
 	}
 	if s.Table.Policies != "" {
 		add("this node responds with 503 on routes whose policy failed to load: %s", s.Table.Policies)
+	}
+	modules := 0
+	for _, fault := range s.SelfCheck { // the other checks have fields of their own
+		switch {
+		case fault.Check == adminapi.CheckLeader && s.Leader != "":
+			add("%s", fault.Error)
+		case fault.Check == adminapi.CheckModules:
+			if modules++; modules <= shownServices {
+				add("this node cannot load %s", fault.Error)
+			}
+		}
+	}
+	if more := modules - shownServices; more > 0 {
+		add("%d more modules fail to load: see the field selfCheck", more)
 	}
 	if warning := s.Backup.warning(); warning != "" {
 		add("%s", warning)
@@ -100,6 +116,7 @@ func memberSteps(s Status) []string {
 			add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
 			continue
 		case strings.HasPrefix(m.Problem, "spare: "): // nothing to do
+		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // already reported, with details
 		case m.Problem != "":
 			add("%s: %s", name, m.Problem)
 		case m.Lag > lagWarning:

@@ -12,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
@@ -28,6 +29,7 @@ var nodePaths = []struct {
 	{[]string{"health"}, methods{http.MethodGet: {run: healthz, alive: true, need: free}}},
 	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, alive: true, need: free}}},
 	{[]string{"readyz", "traffic"}, methods{http.MethodGet: {run: readyForTraffic, alive: true, need: free}}},
+	{[]string{"readyz", "startup"}, methods{http.MethodGet: {run: started, alive: true, need: free}}},
 	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: reads}}},
 	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes, dryRun: reads}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
@@ -127,17 +129,19 @@ func readyz(c *call) (*reply, error) {
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), readyWait)
 	defer cancel()
-	status, err := c.app.Status(ctx)
-	if err != nil {
-		return c.notReady(err), nil
+	err := c.app.Ready(ctx) // first, because it may wait for the modules that the status reports on
+	status, failed := c.app.Status(c.r.Context())
+	if failed != nil {
+		return c.notReady(failed), nil
 	}
-	err = c.app.Ready(ctx)
 	if err == nil && status.Leader == "" {
 		err = resource.Errorf(resource.NoLeader, "")
 	}
 	rep := jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()})
 	if err != nil {
 		rep = c.notReady(err)
+	} else if len(status.SelfCheck) > 0 { // all nodes have the fault, and must accept the write that repairs it
+		rep = jsonReply(http.StatusOK, health{Status: adminapi.Degraded, Error: adminapi.SelfCheckFailed(status.SelfCheck.Checks()), Version: c.app.Version()})
 	}
 	rep.header.Set("X-Raft-State", title(status.Role))
 	rep.header.Set("X-Raft-Leader", status.leaderAddress())

@@ -15,8 +15,9 @@ import (
 func init() { caddy.RegisterModule(new(Probes)) }
 
 // Probes serves the health probes without the admin API: `/dgate/healthz` (liveness),
-// `/dgate/readyz/traffic` (for load balancers) and `/dgate/readyz` (accepts writes). They need no token
-// and show only a status. All other requests go to the next handler.
+// `/dgate/readyz/traffic` (for load balancers), `/dgate/readyz/startup` (for rolling restarts) and
+// `/dgate/readyz` (accepts writes). They need no token and show only a status. All other requests
+// go to the next handler.
 type Probes struct{ handler *Handler }
 
 // CaddyModule implements [caddy.Module].
@@ -52,6 +53,8 @@ func (p *Probes) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		probe = readyz
 	case "/dgate/readyz/traffic":
 		probe = readyForTraffic
+	case "/dgate/readyz/startup":
+		probe = started
 	}
 	if probe == nil || r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return next.ServeHTTP(w, r)
@@ -95,6 +98,16 @@ func readyForTraffic(c *call) (*reply, error) {
 	}
 	if app, ok := c.app.(TrafficReporter); ok {
 		if err := app.ReadyForTraffic(c.r.Context()); err != nil {
+			return c.notReady(resource.Errorf(resource.Overloaded, "%v", err)), nil
+		}
+	}
+	return healthz(c)
+}
+
+// started is the probe that holds a rolling restart at a node that has not rejoined, or has faults of its own.
+func started(c *call) (*reply, error) {
+	if app, ok := c.app.(interface{ Started(context.Context) error }); ok && !caddy.Exiting() {
+		if err := app.Started(c.r.Context()); err != nil {
 			return c.notReady(resource.Errorf(resource.Overloaded, "%v", err)), nil
 		}
 	}

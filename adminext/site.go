@@ -36,8 +36,9 @@ func init() { caddy.RegisterModule(new(Site)) }
 type Site struct {
 	// Static tokens. Requests must send one of these, or a stored token, as `Authorization: Bearer
 	// <token>`. Placeholders such as `{env.DGATE_ADMIN_TOKEN}` are replaced when the configuration is
-	// loaded. The health checks `/dgate/healthz`, `/dgate/health`, `/dgate/readyz` and
-	// `/dgate/readyz/traffic` need no token. Default: none, and no token is required.
+	// loaded. The health checks `/dgate/healthz`, `/dgate/health`, `/dgate/readyz`,
+	// `/dgate/readyz/traffic` and `/dgate/readyz/startup` need no token.
+	// Default: none, and no token is required.
 	Tokens []string `json:"tokens,omitempty"`
 	// Require a token even if no static tokens are configured, so that only stored tokens grant access.
 	RequireToken bool `json:"require_token,omitempty"`

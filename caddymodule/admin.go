@@ -3,7 +3,6 @@ package caddymodule
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -12,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/caddymodule/scratch"
 	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
@@ -55,46 +55,6 @@ func (a *App) Writer() *change.Writer {
 // Barrier implements [adminext.App].
 func (a *App) Barrier(ctx context.Context) error { return a.node.Store.Barrier(ctx) }
 
-// Ready implements [adminext.App]. A node without a leader keeps routing requests, but reports an error.
-func (a *App) Ready(context.Context) error {
-	status := a.node.Store.Status()
-	switch {
-	case status.Joining != "":
-		return resource.Errorf(resource.Overloaded, "joining: %s", strings.TrimPrefix(status.Joining, "this node is not part of a cluster yet: "))
-	case status.Removed:
-		return resource.Errorf(resource.Overloaded, "this node was removed from the cluster")
-	case status.Superseded:
-		return resource.Errorf(resource.Overloaded, "another process with a copy of this node's data directory has taken its place")
-	case status.Diverged != "":
-		return resource.Errorf(resource.Overloaded, "this node's data has diverged from the leader's and is being fetched again: %s", status.Diverged)
-	case status.Halted != "":
-		return resource.Errorf(resource.Internal, "%s", status.Halted)
-	case status.StorageFailed != "":
-		return adminext.StorageError(status.StorageFailed)
-	case status.Leader == "" && status.Elsewhere != "":
-		return resource.Errorf(resource.NoLeader, "another cluster was recovered: %s; see dgate-cli cluster status", status.Elsewhere)
-	case status.Leader == "" && status.Apart != "":
-		return resource.Errorf(resource.NoLeader, "no leader, but other nodes are running: %s; see dgate-cli cluster status", status.Apart)
-	case status.Leader == "":
-		return resource.Errorf(resource.NoLeader, "no leader")
-	}
-	return nil
-}
-
-// ReadyForTraffic implements [adminext.TrafficReporter]. A node that will never get another change is not ready.
-func (a *App) ReadyForTraffic(ctx context.Context) error {
-	if !a.stores && !a.node.Open() {
-		return nil // only scripts, which open the store when they need it
-	}
-	if err := a.node.CheckServing(ctx); err != nil {
-		return err
-	}
-	if status := a.node.Store.Status(); status.Removed || status.Superseded {
-		return a.Ready(ctx)
-	}
-	return nil
-}
-
 // Status implements [adminext.App].
 func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	s := a.node.Store.Status()
@@ -116,6 +76,7 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	if problem := a.policies.Problem(); problem != nil {
 		status.Table.Policies = problem.Error()
 	}
+	status.SelfCheck = append(adminapi.Faults{}, a.node.SelfCheck()...)
 	status.Services = a.node.Gateway.ServiceProblems(ctx)
 	return status, nil
 }

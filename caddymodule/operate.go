@@ -5,9 +5,13 @@ import (
 	"context"
 	"io"
 	"slices"
+	"strings"
+	"sync"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
+	"github.com/dgate-io/caddy-dgate/caddymodule/node"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
@@ -24,7 +28,13 @@ func (a *App) Operations() adminext.Cluster { return operations{a.node.Store, a}
 
 // Members implements [adminext.Cluster]. The list always includes this node.
 func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
+	var checks map[string]node.PeerCheck
+	var asking sync.WaitGroup
+	asking.Go(func() { checks = o.app.node.PeerChecks(ctx) })
 	found, err := o.Node.Members(ctx)
+	asking.Wait()
+	checks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks()}
+	leaderless := !slices.ContainsFunc(found, func(m raftstorage.Member) bool { return m.Leader }) // which the status reports once
 	if err != nil {
 		return []adminext.Member{o.self(err.Error())}, nil
 	}
@@ -34,6 +44,10 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		member := adminext.Member{
 			ID: m.ID, Name: m.Name, Address: m.Address, Role: string(m.Role), Leader: m.Leader, Self: m.Self, Reachable: m.Reachable,
 			Version: m.Version, Applied: m.Applied, Lag: m.Lag, Hash: m.Hash, LastContact: m.LastContact, Storage: m.Storage, Problem: m.Problem, Apart: m.Apart, ClusterID: m.Cluster,
+		}
+		member.FailedChecks = slices.DeleteFunc(checks[m.ID].Failed, func(check string) bool { return leaderless && check == adminapi.CheckLeader })
+		if len(member.FailedChecks) > 0 && (m.Problem == "" || strings.HasPrefix(m.Problem, "spare: ")) {
+			member.Problem = adminapi.SelfCheckFailed(member.FailedChecks)
 		}
 		if m.Self {
 			member.Name, member.Version = cmp.Or(m.Name, self.Name), cmp.Or(m.Version, self.Version)
@@ -73,6 +87,11 @@ func (o operations) self(problem string) adminext.Member {
 func (o operations) Backup(ctx context.Context, w io.Writer) error {
 	_, err := o.Node.Backup(ctx, w)
 	return err
+}
+
+// Unreadable returns warnings about the secrets of a backup that this node cannot decrypt.
+func (o operations) Unreadable(backup io.Reader) ([]string, error) {
+	return o.app.node.Keys.Unreadable(backup)
 }
 
 // Token implements [adminext.Cluster].

@@ -87,6 +87,7 @@ func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 		c.node.Backups.Configure(c.Backup) // not before: a configuration that fails must not delete backups
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
+		go c.node.Limiter.SaveOften(c.node.followed)
 		time.AfterFunc(c.goodbyeDelay(), c.node.goodbye) // meanwhile Caddy drains its requests, which may take indefinitely
 	}
 	return nil

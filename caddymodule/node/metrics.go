@@ -1,10 +1,12 @@
 package node
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -33,6 +35,7 @@ type metrics struct {
 	hook, hookFailures         *prometheus.Desc
 	vms, idle                  *prometheus.Desc
 	table, build, built        *prometheus.Desc
+	selfCheck                  *prometheus.Desc
 	limits, evictions          *prometheus.Desc
 }
 
@@ -75,6 +78,7 @@ func newMetrics(n *Node) *metrics {
 	m.table = d.add("table_index", "Index of the last change applied to the routing table.")
 	m.build = d.add("table_build_duration_seconds", "Time taken to compile resource changes.")
 	m.built = d.add("table_last_build_successful", "1 if routing reflects all stored resources, 0 if some failed to compile and their previous version is in use.")
+	m.selfCheck = d.add("self_check_ok", "1 if this part of the node's self-check passes: secrets, modules, policies, routes or leader.", "check")
 	m.limits = d.add("rate_limit_counters", "Number of rate limit counters in memory.", "pool")
 	m.evictions = d.add("rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool")
 	m.store, m.canaries = newStoreMetrics(d), newCanaryMetrics(d)
@@ -151,6 +155,10 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		out <- gauge(m.table, float64(index))
 		collectDurations(out, m.build, g.Builds())
 		out <- gauge(m.built, truth(problem == nil))
+		failed := m.node.SelfCheck().Checks()
+		for _, check := range adminapi.Checks {
+			out <- gauge(m.selfCheck, truth(!slices.Contains(failed, check)), check)
+		}
 		m.node.Certs.Collect(out)
 		m.backups.collect(out, m.node.Backups.Status())
 		m.store.collect(out, m.node.Store)

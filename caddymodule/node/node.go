@@ -73,6 +73,7 @@ type Node struct {
 	Ready chan struct{}
 
 	serving    atomic.Bool // see CheckServing
+	probes     probes
 	key        Key
 	process    string     // identifies this process in stored records
 	fetchMu    sync.Mutex // held while the rules of Fetch change
@@ -113,11 +114,11 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 			candidateSubject: n.peerCounts.hear,
 			tailSubject:      func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
 		},
-		Asked: map[string]func(context.Context, []byte) (any, error){healthSubject: n.serveHealth, statsSubject: n.serveStats},
+		Asked: map[string]func(context.Context, []byte) (any, error){healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck},
 	})
 	n.Keys = keyring.New(n.measured(), n.kekSource())
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbidden.list()})
-	n.Data = moduledata.New(n.Opened, n.Keys)
+	n.Data = moduledata.New(n.openedComplete, n.Keys)
 	n.Fetch.Services = n.service
 	cache := storage.New()
 	n.Gateway = n.newGateway(host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter}, js.Options{Failed: n.metrics.failed})

@@ -8,10 +8,11 @@ import (
 
 // Subjects of the messages between nodes.
 const (
-	limitsSubject = "limits"
-	tailSubject   = "tail"
-	healthSubject = "health"
-	statsSubject  = "stats"
+	limitsSubject    = "limits"
+	tailSubject      = "tail"
+	healthSubject    = "health"
+	statsSubject     = "stats"
+	selfCheckSubject = "self-check"
 )
 
 // others exchanges messages on one subject with the other nodes of the cluster.

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // catchUpWait is how long a request or a probe waits for a node that is catching up with its leader.
@@ -29,4 +32,36 @@ func (n *Node) CheckServing(ctx context.Context) error {
 	}
 	n.serving.Store(err == nil)
 	return err
+}
+
+// openedComplete is [Node.Opened] for the documents and secrets of scripts, which may run outside of routes. It fails on
+// a member whose state is incomplete.
+func (n *Node) openedComplete(ctx context.Context) (*change.Writer, error) {
+	w, err := n.Opened(ctx)
+	if err != nil || n.Serving() {
+		return w, err
+	}
+	now, cancel := context.WithCancel(ctx)
+	cancel() // the status reads the secrets of all services, and must not wait for each
+	if _, err := n.Store.CaughtUp(now); err != nil && (len(n.Store.Others()) > 0 || n.Store.DB().ClusterID() == "") {
+		return nil, resource.Errorf(resource.NoLeader, "%v", err)
+	}
+	return w, nil
+}
+
+// compileWait is how long a probe waits for the modules that a node has started with.
+const compileWait = 500 * time.Millisecond
+
+// CheckCompiled returns nil once those modules are compiled. Until then, the self-check is incomplete. Call it after
+// [Node.CheckServing].
+func (n *Node) CheckCompiled(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, compileWait)
+	defer cancel()
+	if n.Gateway.Compiling() {
+		_ = n.Gateway.AwaitModules(ctx) // checked below
+	}
+	if n.Gateway.Compiling() {
+		return errors.New("this node is still compiling its modules")
+	}
+	return nil
 }

@@ -72,6 +72,8 @@ type Member struct {
 	// Apart says why a running node does not count: it and the responding node reject each other, or no
 	// node reaches its address.
 	Apart string `json:"apart,omitempty"`
+	// FailedChecks names the parts of the node's self-check that fail.
+	FailedChecks []string `json:"failedChecks,omitempty"`
 	// Problem says what is wrong, such as why the node has no vote yet.
 	Problem string `json:"problem,omitempty"`
 }

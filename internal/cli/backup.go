@@ -157,8 +157,9 @@ func (s *session) restoreCommand() *cobra.Command {
 change. A corrupt or incomplete backup changes nothing.
 
 Names the keys, tokens and secrets that were deleted or replaced since the backup,
-and that the restore brings back. Without --yes, it does so first, and then asks
-for confirmation in a terminal, or fails without restoring anything.
+and that the restore brings back, and the secrets that the node cannot decrypt.
+Without --yes, it does so first, and then asks for confirmation in a terminal, or
+fails without restoring anything.
 
 To decrypt the restored secrets, a node needs the keys that were in use when the
 backup was made: list the old encryption_key after the new one, or put the old

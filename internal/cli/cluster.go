@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
@@ -101,13 +102,17 @@ func (s *session) statusCommand() *cobra.Command {
 
 func (s *session) readyCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "ready", Short: "Fail unless the node has a leader and accepts writes",
-		Long:    "Request the probe /dgate/readyz, and print nothing if it passes. This is for health\nchecks in containers, which have no other HTTP client.",
+		Use: "ready", Short: "Fail unless the node accepts writes and passes its self-check",
+		Long:    "Request the probe /dgate/readyz, and print nothing if its status is ok. Use it\nbetween the steps of a rolling restart, and as the health check of a container.",
 		Example: "  " + s.program.Name + " cluster ready",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.connected(cmd, func(client *adminclient.Client) error {
-				_, err := client.Do(cmd.Context(), adminclient.Get(nil, "readyz"))
+				response, err := client.Do(cmd.Context(), adminclient.Get(nil, "readyz"))
+				var body struct{ Status, Error string }
+				if err == nil && json.Unmarshal(response.Body, &body) == nil && body.Status == adminapi.Degraded {
+					return fmt.Errorf("the node is not ready; see cluster status: %s", oneLine(cmp.Or(body.Error, body.Status)))
+				}
 				if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusServiceUnavailable {
 					return fmt.Errorf("the node is not ready; see cluster status: %w", err)
 				}

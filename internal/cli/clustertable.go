@@ -79,7 +79,9 @@ func (s *session) printStatus(data json.RawMessage) error {
 	if err != nil {
 		return fmt.Errorf("print response: %w", err)
 	}
-	own := slices.DeleteFunc(members, func(m member) bool { return m.name == "members" || m.name == "candidates" || m.name == "next" })
+	own := slices.DeleteFunc(members, func(m member) bool {
+		return slices.Contains([]string{"members", "candidates", "next", "selfCheck"}, m.name) // next includes the faults
+	})
 	if err := s.print(nil, objectOf(own)); err != nil {
 		return err
 	}

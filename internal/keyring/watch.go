@@ -173,44 +173,28 @@ func (k *Keyring) users(db *state.DB) (map[string]resource.Key, error) {
 // file of the certificate storage. It reads every one that can have it.
 func users(db *state.DB) (map[string]resource.Key, error) {
 	found := map[string]resource.Key{}
-	err := db.View(func(r *state.Reader) error {
-		for _, kind := range resource.All {
-			if !slices.ContainsFunc(kind.Fields, func(f resource.Field) bool { return f.Secret }) {
-				continue
-			}
-			for rec, err := range r.List(kind.Name, "") {
-				if err != nil {
-					return err
-				}
-				obj, err := rec.Object()
-				if err != nil {
-					return err
-				}
-				for _, field := range resource.SecretFields(obj) {
-					if s, ok := parseSealed(*field.Value); ok {
-						found[s.dataKey] = rec.Key
-					}
-				}
-			}
-		}
-		return filesUsing(r, found)
-	})
-	return found, err
-}
-
-// filesUsing finds those of the certificate storage, whose data is a byte that says what follows,
-// and what follows.
-func filesUsing(r *state.Reader, found map[string]resource.Key) error {
-	for rec, err := range r.List(state.File, "") {
-		if err != nil {
-			return err
-		}
-		if len(rec.Data) == 0 {
-			continue
-		}
-		if s, ok := parseSealed(string(rec.Data[1:])); ok {
-			found[s.dataKey] = rec.Key
+	var kinds []string
+	for _, kind := range resource.All {
+		if mayBeSealed(kind.Name) {
+			kinds = append(kinds, kind.Name)
 		}
 	}
-	return nil
+	err := db.View(func(r *state.Reader) error {
+		for _, kind := range append(kinds, state.File) {
+			for rec, err := range r.List(kind, "") {
+				if err != nil {
+					return err
+				}
+				names, err := dataKeysOf(rec)
+				if err != nil {
+					return err
+				}
+				for _, name := range names {
+					found[name] = rec.Key
+				}
+			}
+		}
+		return nil
+	})
+	return found, err
 }

@@ -56,6 +56,17 @@ groups:
           summary: "{{ $labels.instance }} has no leader and rejects writes."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenoleader
 
+      # A missing leader and an outdated routing table have their own alerts.
+      - alert: DGateSelfCheckFailing
+        expr: |
+          dgate_self_check_ok{check!~"leader|routes"} == 0
+          or (dgate_self_check_ok{check="leader"} == 0 and on (job, instance) dgate_cluster_has_leader == 1)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} fails its self-check: {{ $labels.check }}."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateselfcheckfailing
+
       - alert: DGateSplitBrain
         expr: sum by (job) (dgate_cluster_is_leader) > 1
         for: 2m

@@ -110,6 +110,29 @@ tests:
               summary: a has no leader and rejects writes.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatenoleader
 
+  - name: DGateSelfCheckFailing, but not for a missing leader
+    interval: 1m
+    input_series:
+      - { series: 'dgate_self_check_ok{job="dgate", instance="a", check="secrets"}', values: 0x10 }
+      - { series: 'dgate_self_check_ok{job="dgate", instance="a", check="modules"}', values: 1x10 }
+      - { series: 'dgate_self_check_ok{job="dgate", instance="a", check="leader"}', values: 0x10 }
+      - { series: 'dgate_self_check_ok{job="dgate", instance="b", check="leader"}', values: 0x10 }
+      - { series: 'dgate_cluster_has_leader{job="dgate", instance="a"}', values: 0x10 }
+      - { series: 'dgate_cluster_has_leader{job="dgate", instance="b"}', values: 1x10 }
+    alert_rule_test:
+      - { alertname: DGateSelfCheckFailing, eval_time: 1m }
+      - alertname: DGateSelfCheckFailing
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: dgate, instance: a, check: secrets }
+            exp_annotations:
+              summary: "a fails its self-check: secrets."
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateselfcheckfailing
+          - exp_labels: { severity: critical, job: dgate, instance: b, check: leader }
+            exp_annotations:
+              summary: "b fails its self-check: leader."
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateselfcheckfailing
+
   - name: DGateSplitBrain, but not for a handover or two jobs
     interval: 1m
     input_series:

@@ -1,5 +1,6 @@
 import { periodText } from "../shared/axes.ts";
-import { mayWrite } from "../shared/access.ts";
+import { isEverywhere, mayWrite } from "../shared/access.ts";
+import { data } from "../shared/api.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { fill, h, href, link } from "../shared/dom.ts";
 import { Filter, parsePeriod, type Period, periodQuery } from "../shared/filter.ts";
@@ -46,6 +47,8 @@ export class Dashboard {
   private shown: Period | undefined;
   private loading = new AbortController();
   private timer = 0;
+  /** A sentence for each node whose self-check fails. */
+  private faults: string[] = [];
 
   /** `range` is a key of `steps` or a fixed period, and `term` is a filter term or empty. */
   constructor(range: string, term: string) {
@@ -136,6 +139,7 @@ export class Dashboard {
         return response.missing;
       }),
       ...this.watchlists.map((w) => w.load(signal)),
+      this.loadFaults(signal).then(() => []),
     ]);
     if (signal.aborted) return;
     const missing = [...new Set(results.flatMap((r) => (r.status === "fulfilled" ? r.value : [])))].sort();
@@ -161,10 +165,19 @@ export class Dashboard {
     return series.missing;
   }
 
+  private async loadFaults(signal: AbortSignal) {
+    if (!isEverywhere()) return;
+    const members = await data<{ name: string; failedChecks?: string[] }[]>("cluster/members", { signal });
+    this.faults = members.flatMap(({ name, failedChecks }) =>
+      failedChecks ? [`Node ${name} fails its self-check: ${failedChecks.join(", ")}. See the Cluster page.`] : [],
+    );
+  }
+
   private alert(missing: string[], error: Error | undefined) {
     const { cutAt } = this.log;
     const texts = [
       error && `This page is not up to date. ${error.message}`,
+      ...this.faults,
       missing.length > 0 &&
         `${count(missing.length, "node")} did not respond: ${missing.join(", ")}. The figures are incomplete.`,
       cutAt &&

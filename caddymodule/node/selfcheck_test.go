@@ -1,0 +1,36 @@
+package node
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+)
+
+// However faults are spread over up to five nodes, at least half of them stay in the load balancer.
+func TestFaultsLeaveEnoughNodes(t *testing.T) {
+	for size, cases := 1, 3; size <= 5; size, cases = size+1, cases*3 {
+		for digits := range cases {
+			faults, faulty := make([]int, size), 0
+			for i := range faults {
+				faults[i], digits = digits%3, digits/3
+				faulty += min(faults[i], 1)
+			}
+			out := 0
+			for self, count := range faults {
+				peers := map[string]PeerCheck{"lagging": {Serving: true, Applied: 6}, "starting": {Applied: 7}}
+				for i, count := range faults {
+					if i != self {
+						peers[strconv.Itoa(i)] = PeerCheck{Faults: count, Serving: true, Applied: 7}
+					}
+				}
+				if compare(make(adminapi.Faults, count), 7, peers).Replaceable {
+					out++
+				}
+			}
+			if 2*out > size || 2*faulty <= size && out != faulty {
+				t.Errorf("with the faults %v, %d nodes leave", faults, out)
+			}
+		}
+	}
+}

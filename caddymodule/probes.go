@@ -1,0 +1,92 @@
+package caddymodule
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Ready implements [adminext.App]. A node without a leader keeps routing requests, but reports an error.
+func (a *App) Ready(ctx context.Context) error {
+	status := a.node.Store.Status()
+	switch {
+	case status.Joining != "":
+		return resource.Errorf(resource.Overloaded, "joining: %s", strings.TrimPrefix(status.Joining, "this node is not part of a cluster yet: "))
+	case status.Removed:
+		return resource.Errorf(resource.Overloaded, "this node was removed from the cluster")
+	case status.Superseded:
+		return resource.Errorf(resource.Overloaded, "another process with a copy of this node's data directory has taken its place")
+	case status.Diverged != "":
+		return resource.Errorf(resource.Overloaded, "this node's data has diverged from the leader's and is being fetched again: %s", status.Diverged)
+	case status.Halted != "":
+		return resource.Errorf(resource.Internal, "%s", status.Halted)
+	case status.StorageFailed != "":
+		return adminext.StorageError(status.StorageFailed)
+	case status.Leader == "" && status.Elsewhere != "":
+		return resource.Errorf(resource.NoLeader, "another cluster was recovered: %s; see dgate-cli cluster status", status.Elsewhere)
+	case status.Leader == "" && status.Apart != "":
+		return resource.Errorf(resource.NoLeader, "no leader, but other nodes are running: %s; see dgate-cli cluster status", status.Apart)
+	case status.Leader == "":
+		return resource.Errorf(resource.NoLeader, "no leader")
+	case status.LeaderUnreachable != "":
+		return resource.Errorf(resource.NoLeader, "%s", status.LeaderUnreachable)
+	}
+	if status.Members > 1 {
+		if err := a.node.CheckServing(ctx); err != nil {
+			return resource.Errorf(resource.Overloaded, "%v", err)
+		}
+	}
+	if err := a.node.CheckCompiled(ctx); err != nil {
+		return resource.Errorf(resource.Overloaded, "%v", err)
+	}
+	if c := a.node.Compare(); c.Own {
+		return selfCheckError(c.Faults)
+	}
+	return nil
+}
+
+// ReadyForTraffic implements [adminext.TrafficReporter]. A node that will never get another change is not ready.
+func (a *App) ReadyForTraffic(ctx context.Context) error {
+	if !a.stores && !a.node.Open() {
+		return nil // only scripts, which open the store when they need it
+	}
+	if err := a.node.CheckServing(ctx); err != nil {
+		return err
+	}
+	if status := a.node.Store.Status(); status.Removed || status.Superseded {
+		return a.Ready(ctx)
+	}
+	if err := a.node.CheckCompiled(ctx); err != nil {
+		return err
+	}
+	if c := a.node.Compare(); c.Replaceable {
+		return selfCheckError(c.Faults)
+	}
+	return nil
+}
+
+// Started is the startup probe. It returns nil if a rolling restart may continue with the next node.
+func (a *App) Started(ctx context.Context) error {
+	if !a.stores && !a.node.Open() {
+		return nil
+	}
+	if err := a.node.CheckServing(ctx); err != nil {
+		return err
+	}
+	if err := cmp.Or(a.node.Rejoined(), a.node.CheckCompiled(ctx)); err != nil {
+		return err
+	}
+	// A follower has a peer to compare with, even if that has not responded in time.
+	if c := a.node.Compare(); c.Own || c.Unknown && a.node.Store.Follows() {
+		return selfCheckError(c.Faults)
+	}
+	return nil
+}
+
+func selfCheckError(faults adminapi.Faults) error {
+	return resource.Errorf(resource.Overloaded, "%s", adminapi.SelfCheckFailed(faults.Checks()))
+}

@@ -1,0 +1,46 @@
+package adminapi
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The parts of a node's self-check.
+const (
+	CheckSecrets  = "secrets"
+	CheckModules  = "modules"
+	CheckPolicies = "policies"
+	CheckRoutes   = "routes"
+	CheckLeader   = "leader"
+)
+
+// Checks lists the parts of the self-check.
+var Checks = []string{CheckSecrets, CheckModules, CheckPolicies, CheckRoutes, CheckLeader}
+
+// Degraded is the status of a readiness probe that passes despite faults, because no other node does better.
+const Degraded = "degraded"
+
+// Fault is a finding of a node's self-check.
+type Fault struct {
+	// Check is one of [Checks].
+	Check string `json:"check"`
+	// Error names the resource and the cause.
+	Error string `json:"error"`
+}
+
+// Faults is the result of a self-check, in the order of [Checks].
+type Faults []Fault
+
+// Checks names the checks that have failed.
+func (faults Faults) Checks() (names []string) {
+	for _, f := range faults {
+		names = append(names, f.Check)
+	}
+	return slices.Compact(names)
+}
+
+// SelfCheckFailed describes failed checks without naming resources, because probes need no token.
+func SelfCheckFailed(checks []string) string {
+	return fmt.Sprintf("the self-check fails (%s)", strings.Join(checks, ", "))
+}

@@ -1,0 +1,78 @@
+package keyring
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// maxNamed is how many resources a warning names.
+const maxNamed = 100
+
+// Unreadable returns a warning for each data key of a backup that this node cannot decrypt, with the resources that
+// need it.
+func (k *Keyring) Unreadable(backup io.Reader) (warnings []string, err error) {
+	dataKeys, users := map[string][]byte{}, map[string][]string{}
+	header, err := state.ScanBackup(backup, func(kind string) bool { return kind == state.DataKey || mayBeSealed(kind) }, func(rec state.Record) error {
+		if rec.Key.Kind == state.DataKey {
+			dataKeys[rec.Key.Name] = slices.Clone(rec.Data)
+			return nil
+		}
+		names, err := dataKeysOf(rec)
+		for _, name := range names {
+			users[name] = append(users[name], rec.Key.String())
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	keks, unavailable := k.source.keys(false)
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		k.mu.RLock()
+		known := k.known[string(dataKeys[name])] != nil // as after a rotation without a restart
+		k.mu.RUnlock()
+		if _, err := unwrap(dataKeys[name], keks, header.SealID, name); err != nil && !known {
+			named := users[name]
+			slices.Reverse(named) // secrets before the files of the certificate storage
+			if more := len(named) - maxNamed; more > 0 {
+				named = append(named[:maxNamed], fmt.Sprintf("and %d more", more))
+			}
+			warnings = append(warnings, fmt.Sprintf("this node cannot decrypt %s in the backup: %v", strings.Join(named, ", "), cmp.Or(unavailable, err)))
+		}
+	}
+	return warnings, nil
+}
+
+// mayBeSealed reports whether the records of a kind can have encrypted values.
+func mayBeSealed(name string) bool {
+	kind, ok := resource.ByName(name)
+	return name == state.File || ok && slices.ContainsFunc(kind.Fields, func(f resource.Field) bool { return f.Secret })
+}
+
+// dataKeysOf names the data keys that encrypt the values of a record.
+func dataKeysOf(rec state.Record) (names []string, err error) {
+	add := func(text string) {
+		if s, ok := parseSealed(text); ok {
+			names = append(names, s.dataKey)
+		}
+	}
+	if rec.Key.Kind == state.File {
+		add(string(rec.Data[min(1, len(rec.Data)):])) // the first byte is the format
+		return names, nil
+	}
+	obj, err := rec.Object()
+	if err != nil {
+		return nil, err
+	}
+	for _, field := range resource.SecretFields(obj) {
+		add(*field.Value)
+	}
+	return names, nil
+}

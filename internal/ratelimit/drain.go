@@ -1,0 +1,22 @@
+package ratelimit
+
+import "time"
+
+// SaveOften saves the counts now, and then every second in which they have changed, until done is closed. It is for a
+// process that has been told to stop, and may be killed before its last request ends.
+func (l *Limiter) SaveOften(done <-chan struct{}) {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	var saved uint64
+	for {
+		if now := l.version(); now != saved {
+			saved = now
+			l.saveSoon()
+		}
+		select {
+		case <-ticker.C:
+		case <-done:
+			return
+		}
+	}
+}
