@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 
@@ -30,8 +31,9 @@ type Program struct {
 	entry     string
 	entryFile string
 	mask      uint32
-	readsData bool   // not run yet; the first run reads the data export
-	data      []byte // JSON of the export that Options.Data names, or nil
+	firstRun  bool     // the first run reads the data export, and collects warnings
+	warnings  []string // about hooks
+	data      []byte   // JSON of the export that Options.Data names, or nil
 	regexes   *sharedRegexes
 	english   *sync.Once // warns once that Intl lacks a locale
 }
@@ -46,6 +48,9 @@ func (p *Program) Data() []byte { return p.data }
 // Imports reports whether the entry imports module, directly or indirectly.
 func (p *Program) Imports(module string) bool { return p.Imported[module] }
 
+// Warnings describe the hooks and regular expressions that earlier releases treated differently.
+func (p *Program) Warnings() []string { return slices.Concat(p.warnings, p.Findings.Patterns) }
+
 // Entry returns the name of the entry module.
 func (p *Program) Entry() string { return p.entry }
 
@@ -54,25 +59,25 @@ func (p *Program) Entry() string { return p.entry }
 // resolved: they become stubs that can be called, constructed and iterated. A failure after the top level has used a
 // stub is inconclusive and is ignored.
 //
-// The error joins one *Error per problem; see Errors. The warning describes code that is accepted but probably
+// The error joins one *Error per problem; see Errors. The warnings describe code that is accepted but probably
 // unintended.
-func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warning string, err error) {
+func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warnings []string, err error) {
 	lim = lim.withDefaults()
 	p, err := e.build([]Source{src}, true)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	vm, err := e.tryVM(ctx, p, lim, src)
-	if vm != nil {
-		e.dog.remove(&vm.slot)
-		if vm.abandoned {
-			warning = abandoned
-		}
+	if vm != nil && vm.abandoned {
+		warnings = append(warnings, abandoned)
+	}
+	if err == nil && p.SelfContained {
+		e.programs.put(contentHash([]Source{src}, uint64(lim.CPU)), p)
 	}
 	if failed, ok := errors.AsType[*Error](err); ok && p.Stubbed && failed.Kind != Cancelled && failed.touched {
-		return "", nil
+		err = nil
 	}
-	return warning, err
+	return slices.Concat(warnings, p.warnings, e.lint(p, src)), err
 }
 
 // Compile bundles the sources, of which the first is the entry, and runs the top level once under the limits. The
@@ -85,48 +90,51 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 	}
 	lim = lim.withDefaults()
 	// Concurrent callers share one compilation. If its caller cancels, one of the others starts it again.
-	p, err := e.cache.Get(ctx, contentHash(sources, lim), otter.LoaderFunc[[32]byte, *Program](func(ctx context.Context, key [32]byte) (*Program, error) {
+	key := contentHash(sources, uint64(lim.CPU))
+	p, err := e.cache.Get(ctx, key, otter.LoaderFunc[[32]byte, *Program](func(ctx context.Context, key [32]byte) (*Program, error) {
+		if p := e.programs.get(key); p != nil {
+			return p, nil
+		}
 		p, err := e.build(sources, false)
 		if err != nil {
 			return nil, err
 		}
-		p.readsData = e.data != ""
-		vm, err := e.tryVM(ctx, p, lim, sources[0])
-		if err != nil {
+		if _, err := e.tryVM(ctx, p, lim, sources[0]); err != nil {
 			return nil, err
 		}
-		e.dog.remove(&vm.slot)
-		q := *p
-		q.readsData, q.data = false, vm.data
-		for i, fn := range vm.hooks {
-			if fn != nil {
-				q.mask |= 1 << i
-			}
-		}
-		// Evict by age. A program is compiled when it is stored and fetched once, by its first request, so otter's
-		// own eviction, by frequency, would drop exactly those that are still needed.
-		if oldest := e.recent[e.compiled.Add(1)%maxPrograms].Swap(&key); oldest != nil {
-			e.cache.Invalidate(*oldest)
-		}
-		return &q, nil
+		e.programs.put(key, p)
+		return p, nil
 	}))
+	if err == nil {
+		e.cache.Invalidate(key)
+	}
 	if err != nil && KindOf(err) == 0 && ctx.Err() != nil {
 		return nil, contextError(ctx)
 	}
 	return p, err
 }
 
-// tryVM creates the first VM of a program, and adds a source position to a NotFunction error.
+// tryVM runs a program for the first time, and completes it. It adds a source position to a NotFunction error.
 func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source) (*VM, error) {
 	vm, err := e.newVM(ctx, p, lim, nil)
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Kind == NotFunction {
 		failed.Line, failed.Column = compiler.FindName(entry, strings.Fields(failed.Message)[0])
 	}
-	return vm, err
+	if err != nil {
+		return nil, err
+	}
+	e.dog.remove(&vm.slot)
+	p.firstRun, p.data = false, vm.data
+	for i, fn := range vm.hooks {
+		if fn != nil {
+			p.mask |= 1 << i
+		}
+	}
+	return vm, nil
 }
 
-// contentHash returns the cache key for sources and the CPU limit of their first run.
-func contentHash(sources []Source, lim Limits) (sum [32]byte) {
+// contentHash returns the cache key for sources and a setting that affects the result.
+func contentHash(sources []Source, setting uint64) (sum [32]byte) {
 	h := sha256.New()
 	var n [8]byte
 	field := func(b []byte) {
@@ -139,7 +147,7 @@ func contentHash(sources []Source, lim Limits) (sum [32]byte) {
 		field([]byte{byte(s.Lang)})
 		field(s.Code)
 	}
-	binary.LittleEndian.PutUint64(n[:], uint64(lim.CPU))
+	binary.LittleEndian.PutUint64(n[:], setting)
 	h.Write(n[:])
 	h.Sum(sum[:0])
 	return sum
@@ -157,14 +165,13 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 			err = &Error{Module: sources[0].Name, Kind: Panic, Message: fmt.Sprint("compiler: ", x), Stack: string(debug.Stack())}
 		}
 	}()
-	options := e.compilerOptions
-	options.StubMissing = stubs
-	script, err := compiler.Compile(sources, options)
+	script, err := e.script(sources, stubs)
 	if err != nil {
 		return nil, compileError(err)
 	}
 	return &Program{
 		Script:    script,
+		firstRun:  true,
 		entry:     sources[0].Name,
 		entryFile: sources[0].File(),
 		regexes:   new(sharedRegexes),

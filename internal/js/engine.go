@@ -73,11 +73,11 @@ type Engine struct {
 	compilerOptions compiler.Options
 
 	dog     *watchdog
-	cache   *otter.Cache[[32]byte, *Program] // by contentHash
+	cache   *otter.Cache[[32]byte, *Program] // the compilations in progress, by contentHash
 	garbage collector
 
-	recent   [maxPrograms]atomic.Pointer[[32]byte] // the keys of cache, as a ring
-	compiled atomic.Uint64                         // the position in recent
+	programs *recent[Program]
+	scripts  *recent[compiler.Script]
 
 	vms   atomic.Int64 // number of live VMs
 	vmMax atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
@@ -117,6 +117,8 @@ func NewEngine(o Options) *Engine {
 		cache:   otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
 	e.compilerOptions = compiler.Options{Data: o.Data, Host: map[string]compiler.HostModule{}}
+	e.compilerOptions.HasGlobal = func(name string) bool { return e.globals[name] != nil || slices.Contains(originalNames(), name) }
+	e.programs, e.scripts = newRecent[Program](), newRecent[compiler.Script]()
 	if e.failed == nil {
 		e.failed = func(string, Kind) {}
 	}

@@ -3,11 +3,13 @@ package js
 import (
 	"context"
 	"errors"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/dop251/goja"
 	"github.com/google/go-cmp/cmp"
@@ -240,9 +242,29 @@ func TestCompileCache(t *testing.T) {
 			t.Fatalf("program %d was evicted before older ones", i)
 		}
 	}
-	if n := e.cache.EstimatedSize(); n != maxPrograms {
-		t.Errorf("cache has %d entries", n)
-	}
+}
+
+func TestModuleIsCompiledOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, src := newTestEngine(), ts(`export const requestHandler = () => 1`)
+		warningsOf(e, src)
+		warningsOf(e, src)
+		used := compiled(t, e, unhurried, src)
+		compiled(t, e, Limits{CPU: time.Hour + 1}, src, Source{Name: "other", Code: []byte("1")})
+		if n := e.scripts.next.Load(); n != 1 {
+			t.Errorf("compiled %d times", n)
+		}
+		replaced := weak.Make(compiled(t, e, unhurried, ts(`export const requestHandler = () => 2`)).Script)
+		time.Sleep(2 * keepUnused)
+		runtime.GC()
+		runtime.GC()
+		if replaced.Value() != nil {
+			t.Error("a program that nothing uses is still in memory")
+		}
+		if compiled(t, e, unhurried, src) != used {
+			t.Error("a program in use was compiled again")
+		}
+	})
 }
 
 // Of three callers that share a compilation, the one that runs it and one that waits cancel.
@@ -292,7 +314,7 @@ func TestErrorIsJoined(t *testing.T) {
 func TestCheckWarnsOfTimers(t *testing.T) {
 	for code, want := range map[string]bool{"setInterval(() => {}, 10)": true, "clearInterval(setInterval(() => {}, 10))": false} {
 		warning, err := newTestEngine().Check(t.Context(), ts(code), unhurried)
-		if err != nil || (warning != "") != want {
+		if err != nil || (warning != nil) != want {
 			t.Errorf("%s: got %q, %v", code, warning, err)
 		}
 	}

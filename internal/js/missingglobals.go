@@ -3,24 +3,17 @@ package js
 import (
 	"cmp"
 	"fmt"
-	"slices"
-
-	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
 )
 
-// maxMissingGlobals bounds the warnings about one module.
-const maxMissingGlobals = 10
-
-// MissingGlobals returns a warning, with position and alternative, for each global that a module's own code uses and
-// that this engine lacks.
-func (e *Engine) MissingGlobals(src Source) (warnings []string) {
-	defer func() { _ = recover() }() // Check reports a panic of the compiler
-	exists := func(name string) bool { return e.globals[name] != nil || slices.Contains(originalNames(), name) }
-	for _, r := range compiler.MissingGlobals(src, e.compilerOptions, exists, maxMissingGlobals) {
+// lint returns the warnings about the code of a module, from which alone p was compiled.
+func (e *Engine) lint(p *Program, src Source) (warnings []string) {
+	defer func() { _ = recover() }() // a module that imports the code reports a panic of the compiler
+	found := p.Lint(src, e.compilerOptions)
+	for _, r := range found.Globals {
 		warnings = append(warnings, fmt.Sprintf("%s:%d:%d: %.100s is not defined; %s", r.File, r.Line, r.Column, r.Name,
 			cmp.Or(globalAlternatives[r.Name], "declare or import it, or test for it with typeof")))
 	}
-	return warnings
+	return append(warnings, found.Patterns...)
 }
 
 const (

@@ -1,6 +1,7 @@
 package js
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,12 +11,18 @@ import (
 	"github.com/dop251/goja"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 )
 
+func warningsOf(e *Engine, src Source) []string {
+	warnings, _ := e.Check(context.Background(), src, unhurried)
+	return warnings
+}
+
 // missingIn returns the warnings about a source without their advice.
 func missingIn(e *Engine, src Source) string {
-	warnings := e.MissingGlobals(src)
+	warnings := warningsOf(e, src)
 	for i, w := range warnings {
 		warnings[i], _, _ = strings.Cut(w, " is not defined; ")
 	}
@@ -58,19 +65,19 @@ func TestMissingGlobals(t *testing.T) {
 func TestMissingGlobalsFollowRegistry(t *testing.T) {
 	src := ts("new XMLHttpRequest()")
 	want := []string{"main.ts:1:5: XMLHttpRequest is not defined; use fetch"}
-	if diff := cmp.Diff(want, NewEngine(Options{}).MissingGlobals(src)); diff != "" {
+	if diff := cmp.Diff(want, warningsOf(NewEngine(Options{}), src)); diff != "" {
 		t.Error(diff)
 	}
 	with := NewEngine(Options{Globals: []Global{{"XMLHttpRequest", func(*VM) goja.Value { return goja.Null() }}}})
-	if got := with.MissingGlobals(src); got != nil {
+	if got := warningsOf(with, src); got != nil {
 		t.Errorf("warnings about a registered global: %q", got)
 	}
 	var many strings.Builder
 	for i := range 100 {
 		fmt.Fprintf(&many, "name%d();", i)
 	}
-	if n := len(with.MissingGlobals(ts(many.String()))); n != maxMissingGlobals {
-		t.Errorf("%d warnings, want %d", n, maxMissingGlobals)
+	if n := len(warningsOf(with, ts(many.String()))); n != compiler.MaxFindings {
+		t.Errorf("%d warnings, want %d", n, compiler.MaxFindings)
 	}
 }
 

@@ -49,7 +49,7 @@ func (vm *VM) load(ctx context.Context) error {
 			r.fail(r.err)
 		}
 	}
-	if r.err == nil && vm.prog.readsData {
+	if r.err == nil && vm.prog.firstRun && vm.engine.data != "" {
 		vm.data = b.data(r)
 	}
 	if r.err == nil {
@@ -137,27 +137,6 @@ func (b *bundleArg) touched() bool {
 	return v != nil && v.ToBoolean()
 }
 
-// extract finds the hooks in the bundle's exports. It tries, in order: a named export, a member of the default export,
-// the default export itself if it is a function of that name, a declaration of that name in the entry module, and the
-// default export's member from Options.Members. null counts as absent; any other non-function is an error. A member is
-// called with the default export as this, anything else with undefined.
-func (b *bundleArg) extract() ([]goja.Callable, *Error) {
-	vm := b.vm
-	hooks := make([]goja.Callable, len(vm.engine.hooks))
-	var failed *Error
-	ex := vm.rt.Try(func() {
-		for i, h := range vm.engine.hooks {
-			if hooks[i], failed = b.hook(i, h); failed != nil {
-				return
-			}
-		}
-	})
-	if ex != nil {
-		return nil, vm.failure(ex, Throw)
-	}
-	return hooks, failed
-}
-
 // data serializes the export for Program.Data. A toJSON method may fail the run.
 func (b *bundleArg) data(r *Run) (data []byte) {
 	_ = r.Do(func() error {
@@ -172,84 +151,4 @@ func (b *bundleArg) data(r *Run) (data []byte) {
 		return nil
 	})
 	return data
-}
-
-func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
-	for _, name := range append([]string{h.name}, h.aliases...) {
-		if v, this := b.find(name); v != nil {
-			fn, err := b.callable(name, v, this)
-			if err != nil && h.lenient {
-				return nil, nil
-			}
-			return fn, err
-		}
-	}
-	if def := b.defaultExport(); def != nil && h.member != "" {
-		if v := present(def, h.member); v != nil {
-			b.vm.member |= 1 << i
-			return b.callable(h.member, v, def)
-		}
-	}
-	return nil, nil
-}
-
-// callable converts v, found under name, to a hook. this is its receiver, or nil.
-func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja.Callable, *Error) {
-	fn, ok := goja.AssertFunction(v)
-	switch {
-	case !ok:
-		return nil, &Error{Kind: NotFunction, Message: name + " must be a function", File: b.vm.prog.entryFile}
-	case this != nil:
-		return func(_ goja.Value, args ...goja.Value) (goja.Value, error) { return fn(this, args...) }, nil
-	}
-	return fn, nil
-}
-
-// find returns the value with a hook's name, or nil. If the value is a member of the default export, this is that
-// export.
-func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
-	exported, _ := b.obj.Get("exported").(*goja.Object)
-	if exported == nil {
-		return nil, nil
-	}
-	if v := present(exported, name); v != nil {
-		return v, nil
-	}
-	if def := b.defaultExport(); def != nil {
-		if v := present(def, name); v != nil {
-			return v, def
-		}
-		if _, ok := goja.AssertFunction(def); ok && def.Get("name").String() == name {
-			return def, nil
-		}
-	}
-	declared, _ := b.obj.Get("declared").(*goja.Object)
-	if declared == nil {
-		return nil, nil
-	}
-	if exports, _ := declared.Get("exports").(*goja.Object); exports != nil {
-		if v := present(exports, name); v != nil {
-			return v, nil
-		}
-	}
-	return present(declared, name), nil
-}
-
-// defaultExport returns the default export if it is an object or a function, else nil.
-func (b *bundleArg) defaultExport() *goja.Object {
-	exported, _ := b.obj.Get("exported").(*goja.Object)
-	if exported == nil {
-		return nil
-	}
-	def, _ := exported.Get("default").(*goja.Object)
-	return def
-}
-
-// present returns a property, nil if it is missing, undefined or null.
-func present(obj *goja.Object, name string) goja.Value {
-	v := obj.Get(name)
-	if v == nil || goja.IsUndefined(v) || goja.IsNull(v) {
-		return nil
-	}
-	return v
 }

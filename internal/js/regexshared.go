@@ -15,6 +15,7 @@ import (
 type sharedRegexes struct {
 	programs sync.Map // compiled literals, by flags and source
 	count    atomic.Int32
+	warned   atomic.Bool // see warnOfPattern
 }
 
 // maxShared bounds the cache, which would keep growing if the patterns differed from VM to VM.

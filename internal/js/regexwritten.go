@@ -50,11 +50,27 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 	if err != nil {
 		vm.Throw(&SyntaxError{Message: "Invalid regular expression: /" + w.Source + "/" + w.Flags + ": " + err.Error()})
 	}
+	if translated != source || strings.Contains(source, "[:") {
+		vm.warnOfPattern(w)
+	}
 	if translated != source || flagsLeft != w.Flags {
 		vm.showWritten()
 		call.Arguments = []goja.Value{vm.rt.ToValue(translated), vm.rt.ToValue(flagsLeft)}
 	}
 	vm.shareRegex(call, translated, flagsLeft)
+}
+
+// warnOfPattern logs the first pattern of a program that is built at run time and has a warning. It may contain a
+// secret, so only its position is logged.
+func (vm *VM) warnOfPattern(w regex.Written) {
+	if vm.prog.regexes.warned.Load() || vm.prog.firstRun {
+		return
+	}
+	if warning := regex.Warning(w); warning != "" && !vm.prog.regexes.warned.Swap(true) {
+		at := &Error{Message: warning}
+		vm.locate(at, vm.rt.CaptureCallStack(maxFrames, nil))
+		vm.log.Warn(at.Error())
+	}
 }
 
 // patternText returns a pattern with its lone surrogates escaped: a Go string cannot hold them.

@@ -29,15 +29,12 @@ func (c *checker) compileModules() {
 			c.bad[m.Key()] = true // reported elsewhere
 			continue
 		}
-		warning, err := c.engine.Check(c.ctx, script.Source(m), c.options.Limits)
-		if warning != "" {
-			c.warn("module %s: %s", m.Name, warning)
-		}
+		warnings, err := c.engine.Check(c.ctx, script.Source(m), c.options.Limits)
 		if err != nil {
 			c.bad[m.Key()] = true
 			c.rejectCode(m.Key(), "payload", "", err)
 		}
-		for _, warning := range c.engine.MissingGlobals(script.Source(m)) {
+		for _, warning := range warnings {
 			c.warn("module %s: %s", m.Name, warning)
 		}
 	}

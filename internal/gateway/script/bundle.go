@@ -101,6 +101,11 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 		c.failed.Store(&loadFailure{opts, err})
 		return nil, err
 	}
+	if before == nil { // a module that an earlier release has stored was never checked for these
+		for _, warning := range prog.Warnings() {
+			c.runtime.logger(c.name()).Warn(warning)
+		}
+	}
 	u := &program{
 		prog: prog, limits: limits, env: env, stats: c.stats, whole: needsWhole(prog, c.Modules), late: waitsUntil(c.Modules),
 		pool: c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name())),

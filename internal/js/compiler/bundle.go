@@ -39,19 +39,21 @@ type bundler struct {
 	stubbed  atomic.Bool
 	mu       sync.Mutex
 	imported map[string]bool
+	loaded   map[string]*loaded
 	// unresolved has the errors of failed import() and require() calls.
 	unresolved map[importSite]string
 }
 
 type bundleOutput struct {
-	code   []byte
-	srcMap []byte
-	files  map[string]string // file names in positions → names of modules
+	code     []byte
+	srcMap   []byte
+	files    map[string]string // file names in positions → names of modules
+	original original
 }
 
 func newBundler(sources []Source, o Options) *bundler {
 	b := &bundler{Options: o, byName: make(map[string]Source, len(sources)), entry: sources[0], imported: map[string]bool{}}
-	b.unresolved = map[importSite]string{}
+	b.unresolved, b.loaded = map[importSite]string{}, map[string]*loaded{}
 	for _, s := range sources {
 		b.byName[s.Name] = s
 	}
@@ -73,7 +75,7 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 		b.absent = true
 		return b.bundle()
 	}
-	out := &bundleOutput{files: make(map[string]string, len(b.byName))}
+	out := &bundleOutput{files: map[string]string{}, original: originalOf(b.loaded[b.entry.Name])}
 	for _, f := range result.OutputFiles {
 		if strings.HasSuffix(f.Path, ".map") {
 			out.srcMap = f.Contents
@@ -81,7 +83,7 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 			out.code = f.Contents
 		}
 	}
-	for name, s := range b.byName {
+	for name, s := range b.loaded {
 		for _, file := range s.files() {
 			out.files[file] = name
 		}
@@ -151,11 +153,11 @@ func (b *bundler) entryCode() string {
 	return s.String()
 }
 
-// declared returns code to append to the entry module so that plain declarations count as hooks. It has no imports or
+// declared returns code to append to the entry module so that declarations can count as hooks. It has no imports or
 // exports, so it does not change the module's format. It mentions only names that occur in the source, because esbuild
 // would rename the others.
-func (b *bundler) declared(code []byte) string {
-	text := string(code)
+func (b *bundler) declared(entry *loaded) string {
+	text := string(entry.script)
 	var s strings.Builder
 	for _, name := range b.Hooks {
 		if strings.Contains(text, name) {
@@ -166,7 +168,7 @@ func (b *bundler) declared(code []byte) string {
 		return ""
 	}
 	extra := ""
-	if assignsExports(code) {
+	if (entry.inline == nil || len(entry.inline.Sources) == 1) && assignsExports(entry.script) {
 		extra = "exports: typeof exports === \"undefined\" ? undefined : exports, "
 	}
 	return fmt.Sprintf("\n;%s.declared = {%s%s};", runtimeParam, s.String(), extra)

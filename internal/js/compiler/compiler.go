@@ -7,10 +7,9 @@ import (
 	"bytes"
 	"errors"
 	"regexp"
+	"sync"
 
 	"github.com/dop251/goja"
-	"github.com/dop251/goja/ast"
-	"github.com/dop251/goja/parser"
 )
 
 // Options describe the runtime that a script is compiled for.
@@ -21,6 +20,8 @@ type Options struct {
 	Data string
 	// Host has the built-in modules by name.
 	Host map[string]HostModule
+	// HasGlobal reports whether the runtime has a global.
+	HasGlobal func(name string) bool
 	// StubMissing replaces unknown imports with stubs instead of rejecting them.
 	StubMissing bool
 }
@@ -51,6 +52,22 @@ type Script struct {
 	UsesShift, UsesPow, UsesConcat bool
 	// Stubbed reports whether an import was replaced with a stub.
 	Stubbed bool
+	// SelfContained reports whether the entry imports nothing but host modules.
+	SelfContained bool
+
+	// ESModule is false if the entry is a CommonJS module or a plain script.
+	ESModule bool
+	// Unexported describes the variables with the names of hooks.
+	Unexported map[string]Unexported
+	// Helpers are the names of hooks that a class or an object uses for members that it calls itself. Each has its
+	// position, unless that is in a package.
+	Helpers map[string]string
+	// Findings cover the code that can run; see also [Script.Lint].
+	Findings Findings
+
+	tsx     bool
+	linting sync.Once
+	whole   Findings
 }
 
 // Compile compiles sources, the first of which is the entry module.
@@ -69,8 +86,9 @@ func Compile(sources []Source, o Options) (*Script, error) {
 		return nil, err
 	}
 	script.Imported, script.Stubbed = b.imported, b.stubbed.Load()
-	for _, s := range sources {
-		script.SuperCalls = append(script.SuperCalls, superCalls(s)...)
+	script.SelfContained = len(b.imported)+len(b.unresolved) == 0 && !script.Stubbed
+	for name := range b.loaded {
+		script.SuperCalls = append(script.SuperCalls, superCalls(b.byName[name])...)
 	}
 	return script, nil
 }
@@ -82,7 +100,7 @@ var closingTag = regexp.MustCompile(`</[\w.>]|/>`)
 func (b *bundler) compile() (*Script, error) {
 	out, err := b.bundle()
 	if err == nil {
-		return compileScript(b.entry, out)
+		return b.compileScript(out)
 	}
 	if !b.tsx && b.mayHaveJSX() {
 		b.tsx = true
@@ -102,23 +120,18 @@ func (b *bundler) mayHaveJSX() bool {
 	return false
 }
 
-// parse returns the syntax tree and the text of a bundle. By default goja opens the file that a sourceMappingURL
-// names; the loader given here only returns our map.
-func (out *bundleOutput) parse() (*ast.Program, string, error) {
-	src := string(bytes.TrimRight(out.code, "\n")) + "\n//# sourceMappingURL=bundle.map\n"
-	loader := func(string) ([]byte, error) { return out.srcMap, nil }
-	program, err := goja.Parse("bundle.js", src, parser.WithSourceMapLoader(loader))
-	return program, src, err
-}
-
 // compileScript parses, rewrites and compiles a bundle.
-func compileScript(entry Source, out *bundleOutput) (*Script, error) {
-	ast, src, err := out.parse()
+func (b *bundler) compileScript(out *bundleOutput) (*Script, error) {
+	entry := b.entry
+	t, err := out.parse()
 	if err != nil {
 		return nil, syntaxError(entry, out.files, err)
 	}
-	positionEmptyLoops(ast, src)
+	ast, src := t.Program, t.text
 	p := &Script{Files: out.files, UsesHost: bytes.Contains(out.code, []byte(runtimeParam+".host("))}
+	p.tsx, p.Findings = b.tsx, t.lint(b.Options)
+	p.findHooks(t, b.Hooks)
+	positionEmptyLoops(ast)
 	if err := p.translateRegexes(ast); err != nil {
 		return nil, syntaxError(entry, out.files, err)
 	}

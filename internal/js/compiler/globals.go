@@ -1,8 +1,8 @@
 package compiler
 
 import (
-	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/dop251/goja/ast"
 	"github.com/dop251/goja/file"
@@ -15,41 +15,11 @@ type Reference struct {
 	Line, Column int
 }
 
-// MissingGlobals returns the first use of each global that does not exist, up to limit. It skips bundled packages,
-// globals that the code defines or tests for, and code that depends on such a test. It returns nothing for a source
-// that does not compile.
-func MissingGlobals(src Source, o Options, exists func(name string) bool, limit int) []Reference {
-	if Precheck(src) != nil {
-		return nil
-	}
-	o.StubMissing = true
-	b := newBundler([]Source{src}, o)
-	b.whole = true // other modules may import any export
-	out, err := b.bundle()
-	if err != nil && b.mayHaveJSX() {
-		b.tsx = true
-		out, err = b.bundle()
-	}
-	if err != nil {
-		return nil
-	}
-	program, _, err := out.parse()
-	if err != nil {
-		return nil
-	}
-	g := &globals{program: program, files: out.files, exists: exists, known: map[string]bool{
-		"arguments": true, "require": true, "module": true, "exports": true,
-	}}
-	walk(program, g.collect)
-	return g.unguarded(limit)
-}
-
 // globals finds the globals of a bundle. It needs no scopes: esbuild renames every local that has the name of a
 // global in use, so a name is global exactly if the bundle declares it nowhere.
 type globals struct {
-	program *ast.Program
-	files   map[string]string // those that are not in packages
-	exists  func(string) bool
+	*tree
+	exists func(string) bool
 
 	known map[string]bool // declared or assigned
 	uses  []mention
@@ -152,28 +122,7 @@ func isGlobalObject(e ast.Expression) bool {
 
 // declare records the names that a binding target declares.
 func (g *globals) declare(target ast.Node) {
-	switch t := target.(type) {
-	case *ast.Identifier:
-		if t != nil {
-			g.known[t.Name.String()] = true
-		}
-	case *ast.AssignExpression: // with a default value
-		g.declare(t.Left)
-	case *ast.PropertyShort:
-		g.declare(&t.Name)
-	case *ast.PropertyKeyed:
-		g.declare(t.Value)
-	case *ast.ArrayPattern:
-		for _, element := range t.Elements {
-			g.declare(element)
-		}
-		g.declare(t.Rest)
-	case *ast.ObjectPattern:
-		for _, property := range t.Properties {
-			g.declare(property)
-		}
-		g.declare(t.Rest)
-	}
+	eachBound(target, func(id *ast.Identifier) { g.known[id.Name.String()] = true })
 }
 
 // declareKeys records a string, or the keys of an object literal.
@@ -195,11 +144,8 @@ func (g *globals) locate(m mention) (Reference, bool) {
 	if g.known[m.name] || g.exists(m.name) {
 		return Reference{}, false
 	}
-	p := g.program.File.Position(int(m.at) - g.program.File.Base())
-	if name, err := url.PathUnescape(p.Filename); err == nil && g.files[name] != "" { // goja treats it as a URL
-		p.Filename = name
-	}
-	return Reference{m.name, p.Filename, p.Line, p.Column}, g.files[p.Filename] != ""
+	p := g.position(m.at)
+	return Reference{strings.Clone(m.name), p.Filename, p.Line, p.Column}, g.files[p.Filename] != ""
 }
 
 // unguarded returns the first use of each missing global that no test covers. A test covers its global in the whole

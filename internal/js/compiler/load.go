@@ -17,23 +17,24 @@ import (
 const noSourceMap = "\n//# sourceMappingURL=none:"
 
 func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
-	src := b.byName[args.Path]
-	if args.Path != b.entry.Name {
-		b.mu.Lock()
+	src := &loaded{Source: b.byName[args.Path]}
+	src.script, src.inline = sourcemap.Split(src.Code)
+	b.mu.Lock()
+	if b.loaded[args.Path] = src; args.Path != b.entry.Name {
 		b.imported[args.Path] = true
-		b.mu.Unlock()
 	}
-	code := string(src.Code)
+	b.mu.Unlock()
+	code := string(src.script)
 	if src.isJSON() {
 		return api.OnLoadResult{Contents: &code, Loader: api.LoaderJSON}, nil
 	}
 	comment := noSourceMap
-	if script, m := sourcemap.Split(src.Code); m != nil {
-		code, comment = string(script), "\n"+m.Comment()
+	if src.inline != nil {
+		code, comment = pruneNamespaces(code), "\n"+src.inline.Comment()
 	}
 	code += jsx.Runtime(code)
 	if args.Path == b.entry.Name {
-		code += b.declared(src.Code)
+		code += b.declared(src)
 	}
 	code += comment
 	loader := api.LoaderTS

@@ -1,23 +1,10 @@
 package compiler
 
-import (
-	"regexp"
-
-	"github.com/dop251/goja/ast"
-)
-
-// These match loops with an empty body in esbuild's output. Each begins with a literal, which makes the search fast.
-var (
-	emptyWhile = regexp.MustCompile(`while \([^()]*\) ?(?:;|\{\s*\})`)
-	emptyFor   = regexp.MustCompile(`for \([^()]*\) ?(?:;|\{\s*\})`)
-)
+import "github.com/dop251/goja/ast"
 
 // positionEmptyLoops adds a source position to loops that have a constant condition and no body. goja tracks positions
 // only for expressions, and would report an interrupt in such a loop at the preceding expression, or at none.
-func positionEmptyLoops(program *ast.Program, code string) {
-	if !emptyWhile.MatchString(code) && !emptyFor.MatchString(code) { // such loops are rare, and the walk is slow
-		return
-	}
+func positionEmptyLoops(program *ast.Program) {
 	walk(program, func(node any) {
 		switch loop := node.(type) {
 		case *ast.WhileStatement:

@@ -2,7 +2,6 @@ package compiler
 
 import (
 	"math/big"
-	"reflect"
 	"strings"
 
 	"github.com/dop251/goja"
@@ -12,50 +11,6 @@ import (
 	"github.com/dop251/goja/unistring"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
-)
-
-// walk calls f in pre-order with a pointer to every node except identifiers; f may modify the node. For an
-// expression, f is first called with the *ast.Expression that holds it, so that it can replace the node.
-func walk(program *ast.Program, f func(node any)) { walkValue(reflect.ValueOf(program.Body), f) }
-
-func walkValue(v reflect.Value, f func(node any)) {
-	switch v.Kind() {
-	case reflect.Interface:
-		if v.Type() == expressionType && !v.IsNil() {
-			f(v.Addr().Interface())
-		}
-		walkValue(v.Elem(), f)
-	case reflect.Pointer:
-		if v.IsNil() {
-			return
-		}
-		node := v.Interface()
-		if _, ok := node.(*ast.Identifier); ok {
-			return
-		}
-		f(node)
-		if e := v.Elem(); e.Kind() == reflect.Struct {
-			walkValue(e, f)
-		}
-	case reflect.Slice:
-		for i := range v.Len() {
-			walkValue(v.Index(i), f)
-		}
-	case reflect.Struct:
-		if v.Type().PkgPath() != astPath {
-			return // positions of the parser
-		}
-		for i := range v.NumField() {
-			if f0 := v.Type().Field(i); f0.IsExported() && f0.Name != "DeclarationList" { // it duplicates nodes of the body
-				walkValue(v.Field(i), f)
-			}
-		}
-	}
-}
-
-var (
-	astPath        = reflect.TypeFor[ast.Program]().PkgPath()
-	expressionType = reflect.TypeFor[ast.Expression]()
 )
 
 // translateRegexes rewrites regular expression literals to the syntax that goja supports.

@@ -77,11 +77,18 @@ func (s Source) applySourceMap(e *Error) {
 	}
 }
 
+// loaded is a source that is part of the bundle.
+type loaded struct {
+	Source
+	script []byte         // the code without its source map
+	inline *sourcemap.Map // or nil
+}
+
 // files returns the source's file name and those in its source map, except for third-party files.
-func (s Source) files() []string {
+func (s *loaded) files() []string {
 	files := []string{s.File()}
-	if _, m := sourcemap.Split(s.Code); m != nil {
-		for _, file := range m.Sources {
+	if s.inline != nil {
+		for _, file := range s.inline.Sources {
 			if !strings.HasPrefix(file, packagesDir) {
 				files = append(files, file)
 			}

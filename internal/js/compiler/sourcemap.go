@@ -21,10 +21,28 @@ func fixSourceMap(data []byte, rename func(string) string) ([]byte, error) {
 	}
 	m.Names = []string{}
 	var err error
-	if m.Mappings, err = shiftColumns(m.Mappings); err != nil {
+	if m.Mappings, err = shiftColumns(dropRepeats(m.Mappings)); err != nil {
 		return nil, err
 	}
 	return json.Marshal(m)
+}
+
+// dropRepeats removes the segments at the end of each line that repeat the source position before them. Packages are
+// stored with one position for each line, which esbuild copies to each token, and goja keeps 24 bytes for each segment.
+func dropRepeats(mappings string) string {
+	lines := strings.Split(mappings, ";")
+	for i, line := range lines {
+		for {
+			at := strings.LastIndexByte(line, ',')
+			column, same := strings.CutSuffix(line[at+1:], "AAA")
+			if at < 0 || !same || len(strings.TrimLeft(column, sourcemap.Continued)) != 1 {
+				break
+			}
+			line = line[:at]
+		}
+		lines[i] = line
+	}
+	return strings.Join(lines, ";")
 }
 
 // shiftColumns adds one to all generated and original columns. Columns are delta-encoded: the generated one resets on

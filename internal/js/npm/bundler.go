@@ -95,6 +95,7 @@ func (b *bundler) setup(build api.PluginBuild) {
 		if args.PluginData == asUsual {
 			return api.OnResolveResult{}, nil
 		}
+		b.inputs.addImport(build, args)
 		return b.resolve(build, args), nil
 	})
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "file"}, b.load)
@@ -108,6 +109,7 @@ func (b *bundler) setup(build api.PluginBuild) {
 // watch passes a file to Watch, along with the configuration files that affect it. For an installed package, it watches
 // only the package.json.
 func (b *bundler) watch(file string) {
+	b.inputs.addSource(file)
 	if b.Watch == nil {
 		return
 	}

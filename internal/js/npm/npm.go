@@ -9,6 +9,7 @@ package npm
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"iter"
 	"maps"
@@ -37,6 +38,10 @@ type File struct {
 	// Watch is called with each path whose change or creation may change the result, also if bundling fails.
 	// Calls may be concurrent and may repeat a path. Optional.
 	Watch func(path string)
+	// Cache may have the bundle already, in which case Watch is not called. Optional.
+	Cache *Cache
+
+	inputs *inputs // or nil
 }
 
 // Bundle bundles the code with its imports into a JavaScript ES module with a source map. If there is nothing to
@@ -51,6 +56,13 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 	if _, m := sourcemap.Split(f.Code); m != nil || !hasJSX(f.Path) && !f.includes() { // a file with a map is already a bundle
 		return nil, false, nil
 	}
+	if f.Cache != nil {
+		return f.Cache.bundle(f)
+	}
+	return f.bundle()
+}
+
+func (f File) bundle() (code []byte, ok bool, err error) {
 	b := newBundler(f)
 	out, err := b.build("")
 	if b.syntaxOnly && !hasJSX(f.Path) && !f.importsAny(f.isPackage) {
@@ -63,6 +75,7 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 		if out, err = b.build("\nexport { " + strings.Join(hooks, ", ") + " };"); err != nil {
 			return nil, false, err
 		}
+		out.code = File{Path: f.Path, Code: f.Code}.withSource(out.code) // the compiler needs it, whatever the limit
 	}
 	if f.Limit > 0 && len(out.code) > f.Limit {
 		return nil, false, fmt.Errorf("is %s including imported packages, and the limit is %s; the largest are %s",
@@ -77,8 +90,12 @@ func besides(path string) bool {
 	return ok && !strings.Contains(name, "/")
 }
 
-// imports matches the likely import specifiers in a source.
-var imports = regexp.MustCompile(`(?:\bfrom|\bimport|\brequire)\s*\(?\s*["']([^"'\n]+)["']`)
+const specifier = `\s*\(?\s*["']([^"'\n]+)["']`
+
+// imports match the likely import specifiers in a source. Each begins with a literal, which makes the search fast.
+var imports = []*regexp.Regexp{regexp.MustCompile("from" + specifier), regexp.MustCompile("import" + specifier), regexp.MustCompile("require" + specifier)}
+
+var wordEnd = regexp.MustCompile(`\w$`)
 
 // includes reports whether the file may import something that is to be bundled. It is the fast path that
 // keeps most modules from being parsed here.
@@ -87,7 +104,14 @@ func (f File) includes() bool {
 }
 
 func (f File) importsAny(match func(path string) bool) bool {
-	return slices.ContainsFunc(imports.FindAllSubmatch(f.Code, -1), func(m [][]byte) bool { return match(string(m[1])) })
+	for _, re := range imports {
+		for _, m := range re.FindAllSubmatchIndex(f.Code, -1) {
+			if !wordEnd.Match(f.Code[max(m[0]-1, 0):m[0]]) && match(string(f.Code[m[2]:m[3]])) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // moduleName matches bare import paths that can name a module, unlike "#name", "@/name" or "~/name".
@@ -120,8 +144,9 @@ func nameOf(path string) string {
 // installed reports whether a package is in the node_modules of dir or of an ancestor.
 func (f File) installed(dir, name string) bool {
 	manifest := filepath.Join("node_modules", filepath.FromSlash(name), "package.json")
-	if f.Watch != nil {
-		for dir := range ancestors(dir) {
+	for dir := range ancestors(dir) {
+		f.inputs.addFile(filepath.Join(dir, manifest))
+		if f.Watch != nil {
 			f.Watch(filepath.Join(dir, manifest))
 		}
 	}
@@ -154,19 +179,35 @@ type output struct {
 	meta metafile
 }
 
-// plain returns the hooks that the file declares but does not export. They count as hooks in an unbundled module, but
-// esbuild would drop them here.
-func (b *bundler) plain(out *output) []string {
-	if out.meta.format(b.Path) == "cjs" {
+// plain returns the hooks that the file declares but does not export. They may count as hooks, but esbuild would
+// drop them here. The compiler tells them from real exports with [File.UnexportedHooks].
+func (f File) plain(out *output) []string {
+	if out.meta.format(f.Path) == "cjs" {
 		return nil
 	}
 	var names []string
-	for _, m := range declared.FindAllSubmatch(b.Code, -1) {
+	for _, m := range declared.FindAllSubmatch(f.Code, -1) {
 		if name := string(m[1]); !slices.Contains(out.meta.exports(), name) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// UnexportedHooks returns the hooks that [File.Bundle] exports although the file does not. It reads no file.
+func (f File) UnexportedHooks() []string {
+	if !declared.Match(f.Code) {
+		return nil
+	}
+	result := api.Build(api.BuildOptions{
+		Stdin:  &api.StdinOptions{Contents: string(f.Code), Loader: loader(f.Path)},
+		Format: api.FormatESModule, Metafile: true, LogLevel: api.LogLevelSilent, TsconfigRaw: `{"compilerOptions":{"experimentalDecorators":true}}`,
+	})
+	out := new(output)
+	if len(result.Errors) > 0 || json.Unmarshal([]byte(result.Metafile), &out.meta) != nil {
+		return nil
+	}
+	return f.plain(out)
 }
 
 // declared finds the hooks that a file declares at its top level.

@@ -59,7 +59,8 @@ func Translate(w Written) (source, flags string, err error) {
 	if strings.Count(w.Flags, "d") > 1 {
 		return "", "", fmt.Errorf("invalid flags %q", w.Flags)
 	}
-	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v'), sets: w.Has('v')}
+	repaired, _ := repair(w)
+	t := translator{src: repaired, unicode: w.Has('u') || w.Has('v'), sets: w.Has('v')}
 	if !t.unicode && tellsSurrogatesApart(w.Source) {
 		t.tags = map[string]int{}
 	}
@@ -173,7 +174,8 @@ func validModifiers(s string) bool {
 	return s != "-"
 }
 
-func (t *translator) countNames() {
+// countNames sets names and shared, and returns the number of capturing groups.
+func (t *translator) countNames() (groups int) {
 	t.names = map[string]int{}
 	class := false
 	for i := 0; i < len(t.src); i++ {
@@ -189,8 +191,12 @@ func (t *translator) countNames() {
 			i += len(name)
 			t.names[name]++
 			t.shared = t.shared || t.names[name] > 1
+			groups++
+		case !class && rest[0] == '(' && !strings.HasPrefix(rest, "(?"):
+			groups++
 		}
 	}
+	return groups
 }
 
 // name reads a group name after a prefix of behind bytes.

@@ -8,11 +8,14 @@ import (
 )
 
 // digits is the base64 alphabet. Each digit of a VLQ holds 5 bits of the number.
-const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdef" + Continued
+
+// Continued are the digits that do not end a number.
+const Continued = "ghijklmnopqrstuvwxyz0123456789+/"
 
 // Decode decodes the base64 VLQ fields of a segment.
 func Decode(s string) ([]int, error) {
-	var fields []int
+	fields := make([]int, 0, 5)
 	n, shift := 0, 0
 	for i := range len(s) {
 		d := strings.IndexByte(digits, s[i])

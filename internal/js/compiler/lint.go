@@ -1,0 +1,106 @@
+package compiler
+
+import (
+	"slices"
+
+	"github.com/dop251/goja/ast"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/regex"
+)
+
+// MaxFindings bounds the findings of each kind in one module.
+const MaxFindings = 10
+
+// Findings are probable bugs in code that compiles. Packages have none.
+type Findings struct {
+	// Globals has the first use of each global that does not exist. It omits globals that the code defines or tests
+	// for, and code that depends on such a test.
+	Globals []Reference
+	// Patterns are warnings about regular expressions, with their positions.
+	Patterns []string
+}
+
+// Lint returns the findings in all of src, from which alone the script was compiled. That takes another pass only if
+// src has exports that the script omits, and that other modules may import.
+func (p *Script) Lint(src Source, o Options) Findings {
+	p.linting.Do(func() {
+		p.whole = p.Findings
+		omitted := func(name string) bool { return name != "default" && name != o.Data && !slices.Contains(o.Hooks, name) }
+		if !slices.ContainsFunc(exportsOf(string(src.Code)), omitted) {
+			return
+		}
+		o.StubMissing = true
+		b := newBundler([]Source{src}, o)
+		b.whole, b.tsx = true, p.tsx
+		if out, err := b.bundle(); err == nil {
+			if t, err := out.parse(); err == nil {
+				p.whole = t.lint(o)
+			}
+		}
+	})
+	return p.whole
+}
+
+func (t *tree) lint(o Options) (found Findings) {
+	g := &globals{tree: t, exists: o.HasGlobal, known: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true}}
+	walk(t.Program, func(node any) {
+		g.collect(node)
+		if w, ok := constantPattern(node); ok && len(found.Patterns) < MaxFindings {
+			if warning := regex.Warning(w); warning != "" {
+				if at := t.editable(node.(ast.Node).Idx0()); at != "" {
+					found.Patterns = append(found.Patterns, at+": "+warning)
+				}
+			}
+		}
+	})
+	found.Globals = g.unguarded(MaxFindings)
+	return found
+}
+
+// constantPattern returns the regular expression of a literal, or of a call of RegExp with string literals.
+func constantPattern(node any) (regex.Written, bool) {
+	var callee ast.Expression
+	var args []ast.Expression
+	switch n := node.(type) {
+	case *ast.RegExpLiteral:
+		return regex.Written{Source: n.Pattern, Flags: n.Flags}, true
+	case *ast.NewExpression:
+		callee, args = n.Callee, n.ArgumentList
+	case *ast.CallExpression:
+		callee, args = n.Callee, n.ArgumentList
+	}
+	if !isNamed(callee, "RegExp") || len(args) == 0 {
+		return regex.Written{}, false
+	}
+	w := regex.Written{Source: keyName(args[0]).String()}
+	if len(args) > 1 {
+		w.Flags = keyName(args[1]).String()
+	}
+	return w, true
+}
+
+// exportsOf returns the names in the export lists of a source, and the first name of each exported declaration. An
+// export of another form yields "".
+func exportsOf(code string) (names []string) {
+	s := scanner{src: code}
+	for s.next() != tokEOF {
+		if s.tok != tokKeyword || s.text != "export" {
+			continue
+		}
+		if s.next(); s.tok != tokOpen {
+			for slices.Contains([]string{"async", "function", "const", "let", "var"}, s.text) {
+				s.next()
+			}
+			if s.text != "type" && s.text != "interface" {
+				names = append(names, s.text)
+			}
+			continue
+		}
+		for last := ""; s.tok != tokClose && s.next() != tokEOF; last = s.text {
+			if last != "" && (s.tok == tokComma || s.tok == tokClose) {
+				names = append(names, last)
+			}
+		}
+	}
+	return names
+}

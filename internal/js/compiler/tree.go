@@ -1,0 +1,158 @@
+package compiler
+
+import (
+	"bytes"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dop251/goja"
+	"github.com/dop251/goja/ast"
+	"github.com/dop251/goja/file"
+	"github.com/dop251/goja/parser"
+	"github.com/dop251/goja/unistring"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/npm"
+)
+
+// tree is a parsed bundle.
+type tree struct {
+	*ast.Program
+	*bundleOutput
+	text string
+}
+
+// parse parses a bundle. By default goja opens the file that a sourceMappingURL names; the loader given here only
+// returns our map.
+func (out *bundleOutput) parse() (*tree, error) {
+	text := string(bytes.TrimRight(out.code, "\n")) + "\n//# sourceMappingURL=bundle.map\n"
+	loader := func(string) ([]byte, error) { return out.srcMap, nil }
+	program, err := goja.Parse("bundle.js", text, parser.WithSourceMapLoader(loader))
+	return &tree{program, out, text}, err
+}
+
+// position returns the source position of an offset.
+func (t *tree) position(at file.Idx) file.Position {
+	p := t.File.Position(int(at) - t.File.Base())
+	if name, err := url.PathUnescape(p.Filename); err == nil && t.files[name] != "" { // goja treats it as a URL
+		p.Filename = name
+	}
+	return p
+}
+
+// editable returns a position for a warning, or "" if it is in a package.
+func (t *tree) editable(at file.Idx) string {
+	p := t.position(at)
+	if strings.Contains(p.Filename, packagesDir) || !t.original.mapped && t.original.inPackage(p.Line) {
+		return ""
+	}
+	return p.String()
+}
+
+// original describes the file from which the entry module was bundled.
+type original struct {
+	mapped     bool     // the module has a source map
+	file       string   // the only source that the map embeds, if any
+	unexported []string // the hooks that it declares without exporting them
+	sections   []section
+}
+
+// section is a part of a bundle without a source map.
+type section struct {
+	line      int
+	inPackage bool
+}
+
+// sectionComment matches the comment with which esbuild, and so wrangler, begins the code of each file.
+var sectionComment = regexp.MustCompile(`^// \S+\.[cm]?[jt]sx?\n`)
+
+func originalOf(entry *loaded) (o original) {
+	if o.mapped = entry.inline != nil; o.mapped {
+		if text, ok := entry.inline.Embedded(); ok {
+			for i, content := range entry.inline.SourcesContent {
+				if content != nil && i < len(entry.inline.Sources) {
+					o.file, o.unexported = entry.inline.Sources[i], unexportedHooks(entry.inline.Sources[i], text)
+				}
+			}
+		}
+		return o
+	}
+	n := 0
+	for line := range bytes.Lines(entry.script) {
+		if n++; sectionComment.Match(line) {
+			o.sections = append(o.sections, section{n, bytes.Contains(line, []byte(packagesDir))})
+		}
+	}
+	return o
+}
+
+func (o *original) inPackage(line int) bool {
+	i, _ := slices.BinarySearchFunc(o.sections, line, func(s section, line int) int { return s.line - line })
+	return i > 0 && o.sections[i-1].inPackage
+}
+
+// unexportedHooks returns the hooks that package npm has added to the exports of a file.
+func unexportedHooks(name, text string) []string {
+	if Precheck(Source{Code: []byte(text)}) != nil {
+		return nil
+	}
+	return npm.File{Path: name, Code: []byte(text)}.UnexportedHooks()
+}
+
+// eachBound calls f for the variables that a binding target declares.
+func eachBound(target ast.Node, f func(*ast.Identifier)) {
+	switch t := target.(type) {
+	case *ast.Identifier:
+		if t != nil {
+			f(t)
+		}
+	case *ast.AssignExpression: // with a default value
+		eachBound(t.Left, f)
+	case *ast.PropertyShort:
+		f(&t.Name)
+	case *ast.PropertyKeyed:
+		eachBound(t.Value, f)
+	case *ast.ArrayPattern:
+		for _, element := range t.Elements {
+			eachBound(element, f)
+		}
+		eachBound(t.Rest, f)
+	case *ast.ObjectPattern:
+		for _, property := range t.Properties {
+			eachBound(property, f)
+		}
+		eachBound(t.Rest, f)
+	}
+}
+
+// memberName returns the name of a property or a class element, or "".
+func memberName(n ast.Node) unistring.String {
+	switch n := n.(type) {
+	case *ast.PropertyShort:
+		return n.Name.Name
+	case *ast.PropertyKeyed:
+		return keyName(n.Key)
+	case *ast.FieldDefinition:
+		return keyName(n.Key)
+	case *ast.MethodDefinition:
+		return keyName(n.Key)
+	}
+	return ""
+}
+
+// members returns the values of an object literal by name.
+func members(e ast.Expression) map[string]ast.Expression {
+	all := map[string]ast.Expression{}
+	if object, ok := e.(*ast.ObjectLiteral); ok {
+		for _, property := range object.Value {
+			switch p := property.(type) {
+			case *ast.PropertyShort:
+				all[string(p.Name.Name)] = &p.Name
+			case *ast.PropertyKeyed:
+				all[string(keyName(p.Key))] = p.Value
+			}
+		}
+	}
+	return all
+}

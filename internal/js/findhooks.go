@@ -1,0 +1,177 @@
+package js
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/dop251/goja"
+)
+
+// extract finds the hooks. For each it tries, in order: an export, an unexported declaration, and the default export's
+// member from Options.Members. null counts as absent; any other non-function is an error. A member is called with the
+// default export as this, anything else with undefined.
+func (b *bundleArg) extract() ([]goja.Callable, *Error) {
+	vm := b.vm
+	hooks := make([]goja.Callable, len(vm.engine.hooks))
+	var failed *Error
+	ex := vm.rt.Try(func() {
+		for i, h := range vm.engine.hooks {
+			if hooks[i], failed = b.hook(i, h); failed != nil {
+				return
+			}
+		}
+	})
+	if ex != nil {
+		return nil, vm.failure(ex, Throw)
+	}
+	return hooks, failed
+}
+
+func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
+	for _, name := range append([]string{h.name}, h.aliases...) {
+		v, this := b.find(name)
+		if v == nil {
+			v = b.unexported(name)
+		}
+		if v == nil {
+			continue
+		}
+		if b.member(h) != nil && !b.touched() { // the stub of another module has every member
+			b.warn("", "%s is the hook, so the gateway does not call %s of the default export; rename %[1]s if it should", name, h.member)
+		}
+		fn, err := b.callable(name, v, this)
+		if err != nil && h.lenient {
+			return nil, nil
+		}
+		return fn, err
+	}
+	if v := b.member(h); v != nil {
+		b.vm.member |= 1 << i
+		return b.callable(h.member, v, b.defaultExport())
+	}
+	return nil, nil
+}
+
+// callable converts v, found under name, to a hook. this is its receiver, or nil.
+func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja.Callable, *Error) {
+	fn, ok := goja.AssertFunction(v)
+	switch {
+	case !ok:
+		return nil, &Error{Kind: NotFunction, Message: name + " must be a function", File: b.vm.prog.entryFile}
+	case this != nil:
+		return func(_ goja.Value, args ...goja.Value) (goja.Value, error) { return fn(this, args...) }, nil
+	}
+	return fn, nil
+}
+
+// find returns what the module exports under a name, or nil: a named export, a member of the default export, or the
+// default export itself if it is a function of that name. For a member, this is the default export.
+func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
+	if v := present(objectAt(b.obj, "exported"), name); v != nil && !b.vm.prog.Unexported[name].Bundled {
+		return v, nil
+	}
+	if def := b.defaultExport(); def != nil {
+		if v := present(def, name); v != nil && !b.isHelper(name) {
+			return v, def
+		}
+		if _, ok := goja.AssertFunction(def); ok && def.Get("name").String() == name {
+			return def, nil
+		}
+	}
+	return present(objectAt(objectAt(b.obj, "declared"), "exports"), name), nil
+}
+
+// isHelper reports whether a member of the default export belongs to the implementation of a Worker, as errorHandler
+// of a Hono application does.
+func (b *bundleArg) isHelper(name string) bool {
+	position, helper := b.vm.prog.Helpers[name]
+	for _, h := range b.vm.engine.hooks {
+		helper = helper && !(h.name == name && h.lenient) // Workers have scheduled, too, and fetch may call it
+	}
+	helper = helper && b.isWorker()
+	if helper && position != "" {
+		b.warn(position, "the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export", name)
+	}
+	return helper
+}
+
+// unexported returns the value that counts as a hook although the module does not export it, or nil.
+func (b *bundleArg) unexported(name string) goja.Value {
+	u, from := b.vm.prog.Unexported[name], "declared"
+	if u.Bundled {
+		from = "exported"
+	}
+	v := present(objectAt(b.obj, from), name)
+	if v == nil {
+		return nil
+	}
+	_, function := goja.AssertFunction(v)
+	switch exports := b.exportsHook(); {
+	case u.Foreign:
+		if function && !u.Used && !u.Hidden {
+			b.warn("", "%s is not a hook, because another file declares it; to run it, export it from this module", name)
+		}
+		return nil
+	case exports && (u.Used || !function):
+		if function && u.Position != "" {
+			b.warn(u.Position, "%s is not a hook, because it is not exported and other code uses it; export or rename it", name)
+		}
+		return nil
+	case exports || function && b.vm.prog.ESModule:
+		b.warn(u.Position, "%s runs as a hook although it is not exported; export or rename it", name)
+	}
+	return v
+}
+
+// exportsHook is false for a plain script, whose top-level functions are its hooks.
+func (b *bundleArg) exportsHook() bool {
+	return b.isWorker() || slices.ContainsFunc(b.vm.engine.compilerOptions.Hooks, func(name string) bool {
+		v, _ := b.find(name)
+		_, ok := goja.AssertFunction(v)
+		return ok
+	})
+}
+
+func (b *bundleArg) isWorker() bool {
+	return slices.ContainsFunc(b.vm.engine.hooks, func(h hookName) bool { return b.member(h) != nil })
+}
+
+// member returns the member of the default export that can replace a hook, or nil.
+func (b *bundleArg) member(h hookName) goja.Value {
+	if h.member == "" {
+		return nil
+	}
+	return present(b.defaultExport(), h.member)
+}
+
+// warn adds a warning to the program during its first run.
+func (b *bundleArg) warn(position, format string, args ...any) {
+	if p := b.vm.prog; p.firstRun {
+		if text := cmp.Or(position, p.entryFile) + ": " + fmt.Sprintf(format, args...); !slices.Contains(p.warnings, text) {
+			p.warnings = append(p.warnings, text)
+		}
+	}
+}
+
+// defaultExport returns the default export if it is an object or a function, else nil.
+func (b *bundleArg) defaultExport() *goja.Object {
+	return objectAt(objectAt(b.obj, "exported"), "default")
+}
+
+func objectAt(obj *goja.Object, name string) *goja.Object {
+	found, _ := present(obj, name).(*goja.Object)
+	return found
+}
+
+// present returns a property, nil if it is missing, undefined or null. obj may be nil.
+func present(obj *goja.Object, name string) goja.Value {
+	if obj == nil {
+		return nil
+	}
+	v := obj.Get(name)
+	if v == nil || goja.IsUndefined(v) || goja.IsNull(v) {
+		return nil
+	}
+	return v
+}

@@ -1,0 +1,192 @@
+package npm
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+
+	"github.com/evanw/esbuild/pkg/api"
+)
+
+// inputs is what a bundle depends on, besides its own file. Modification times would not do: those in container images
+// are often constant.
+type inputs struct {
+	// Files has the digests of sources and configuration files, also of missing ones.
+	Files map[string]string `json:"files"`
+	// Imports has what esbuild resolves imports to, except for relative ones in packages.
+	Imports map[importKey]string `json:"imports"`
+	// Modules has the results of [File.Module].
+	Modules map[string]bool `json:"modules"`
+
+	mu         sync.Mutex
+	seen       *observer
+	incomplete bool // there is an input that cannot be recorded
+}
+
+// importKey is the kind, the directory and the path of an import, in importFormat.
+type importKey string
+
+const importFormat = "%d %q %q"
+
+// observer looks at each input once.
+type observer struct{ results sync.Map }
+
+func (o *observer) once(key any, look func() string) string {
+	result, ok := o.results.Load(key)
+	if !ok {
+		result, _ = o.results.LoadOrStore(key, look())
+	}
+	return result.(string)
+}
+
+// digest is empty for a file that cannot be read.
+func (o *observer) digest(path string) string {
+	return o.once(path, func() string {
+		data, err := os.ReadFile(path)
+		if err != nil {
+			return ""
+		}
+		return fmt.Sprintf("%.16x", sha256.Sum256(data))
+	})
+}
+
+func (o *observer) resolve(build api.PluginBuild, key importKey) string {
+	return o.once(key, func() string {
+		var path string
+		how := api.ResolveOptions{PluginData: asUsual}
+		_, _ = fmt.Sscanf(string(key), importFormat, &how.Kind, &how.ResolveDir, &path) // an invalid key does not resolve
+		return build.Resolve(path, how).Path
+	})
+}
+
+// record makes f collect its inputs while it is bundled.
+func record(f *File, seen *observer) *inputs {
+	in := &inputs{Files: map[string]string{}, Imports: map[importKey]string{}, Modules: map[string]bool{}, seen: seen}
+	module := f.Module
+	f.inputs, f.Module = in, func(path string) bool {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		in.Modules[path] = module(path)
+		return in.Modules[path]
+	}
+	in.addSource(f.Path)
+	return in
+}
+
+// addFile records a file before esbuild reads it, and reports whether it is new. Like the other methods that record,
+// it does nothing if in is nil.
+func (in *inputs) addFile(path string) bool {
+	if in == nil {
+		return false
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	_, known := in.Files[path]
+	in.Files[path] = in.seen.digest(path)
+	return !known
+}
+
+// addSource records a file with the configuration files that may affect it.
+func (in *inputs) addSource(path string) {
+	if !in.addFile(path) {
+		return
+	}
+	for dir := range ancestors(filepath.Dir(path)) {
+		in.addFile(filepath.Join(dir, "package.json"))
+		if packageOf(dir) == "" {
+			in.addConfig(filepath.Join(dir, "tsconfig.json"))
+			in.addConfig(filepath.Join(dir, "jsconfig.json"))
+		}
+	}
+}
+
+// These find the files that a tsconfig.json extends. It may have comments, so it is not JSON.
+var (
+	extends = regexp.MustCompile(`"extends"\s*:\s*("[^"]*"|\[[^\]]*\])`)
+	quoted  = regexp.MustCompile(`"([^"]*)"`)
+)
+
+// addConfig records a tsconfig.json and those that it extends, and reports whether it exists.
+func (in *inputs) addConfig(path string) bool {
+	if isNew, exists := in.addFile(path), in.seen.digest(path) != ""; !isNew || !exists {
+		return exists
+	}
+	data, _ := os.ReadFile(path) // if it has gone, its digest no longer matches
+	path, _ = filepath.EvalSymlinks(path)
+	all := extends.FindAllStringSubmatch(string(data), -1)
+	complete := len(all) == strings.Count(string(data), `"extends"`)
+	for _, list := range all {
+		for _, base := range quoted.FindAllStringSubmatch(list[1], -1) {
+			complete = in.addBase(filepath.Dir(path), base[1]) && complete
+		}
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.incomplete = in.incomplete || !complete
+	return true
+}
+
+func (in *inputs) addBase(dir, base string) (found bool) {
+	add := func(path string) bool {
+		return in.addConfig(path) || in.addConfig(path+".json") || in.addConfig(filepath.Join(path, "tsconfig.json"))
+	}
+	if isRelative(base) {
+		return add(filepath.Join(dir, base))
+	}
+	for dir := range ancestors(dir) {
+		in.addFile(filepath.Join(dir, folder, nameOf(base), "package.json"))
+		found = found || add(filepath.Join(dir, folder, base))
+	}
+	return found
+}
+
+func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
+	if in == nil || args.Namespace != "file" || args.Kind == api.ResolveEntryPoint || builtIn(args.Path) || isRelative(args.Path) && packageOf(args.Importer) != "" {
+		return
+	}
+	key := importKey(fmt.Sprintf(importFormat, args.Kind, args.ResolveDir, args.Path))
+	path := in.seen.resolve(build, key)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.Imports[key] = path
+}
+
+// unchanged reports whether bundling f would find the same inputs.
+func (in *inputs) unchanged(f File, seen *observer) bool {
+	for path, module := range in.Modules {
+		if f.Module(path) != module {
+			return false
+		}
+	}
+	for path, digest := range in.Files {
+		if seen.digest(path) != digest {
+			return false
+		}
+	}
+	same := 0
+	for key, path := range in.Imports {
+		if known, _ := seen.results.Load(key); known == path {
+			same++
+		}
+	}
+	if same < len(in.Imports) {
+		same = 0
+		o := options() // without entry points: a build is the only way to esbuild's resolver
+		o.Sourcemap, o.Plugins = api.SourceMapNone, []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
+			build.OnStart(func() (api.OnStartResult, error) {
+				for key, path := range in.Imports {
+					if seen.resolve(build, key) == path {
+						same++
+					}
+				}
+				return api.OnStartResult{}, nil
+			})
+		}}}
+		api.Build(o)
+	}
+	return same == len(in.Imports)
+}

@@ -1,0 +1,36 @@
+package js
+
+import "testing"
+
+func TestUnusedMembersOfNamespaces(t *testing.T) {
+	const text = "\nvar x = {};\n__export(x, {\n  a: () => a\n});\n__name(a, \"a\");\n"
+	files := map[string]string{
+		"node_modules/p/package.json": "{}",
+		"node_modules/p/index.js":     `export * as z from "./z"`,
+		"node_modules/p/z.js":         `export * as locales from "./all"; export function one() { return 1 } export function self() { return this.two } export const two = 2`,
+		"node_modules/p/all.js":       `export { default as de } from "./de"`,
+		"node_modules/p/de.js":        `export default function () { return /de/ }`,
+	}
+	for _, tt := range []struct {
+		code, want string
+		locales    bool
+	}{
+		{"z.one() + z.one.name", "1one", false},
+		{"z.self()", "2", false},
+		{"z.one() + String.raw`" + text + "`", "1" + text, false},
+		{"`${z.locales.de()}` + z.locales.de.name", "/de/default", true},
+		{"Object.keys(z)", "locales,one,self,two", true},
+		{"Object.keys({ ...z })", "locales,one,self,two", true},
+		{"z[String('one')]()", "1", true},
+		{"z?.one()", "1", true},
+		{"z.hasOwnProperty('one')", "true", true},
+	} {
+		e, src := newTestEngine(), bundled(t, "import { z } from 'p'; export const requestHandler = () => String("+tt.code+")", files)
+		if res := call(t, e, unhurried, src); res.err != nil || res.value != tt.want {
+			t.Errorf("%s: got %q, %v", tt.code, res.value, res.err)
+		}
+		if got := compiled(t, e, unhurried, src).UsesRegex; got != tt.locales {
+			t.Errorf("%s: has the locales: %t", tt.code, got)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package regex
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Earlier releases matched with Go's engine, which accepts some patterns that JavaScript rejects, and reads others
+// differently. Stored modules may have both.
+
+var (
+	posixClass = regexp.MustCompile(`^\[:\^?(?:alnum|alpha|ascii|blank|cntrl|digit|graph|lower|print|punct|space|upper|word|xdigit):\]`)
+	// wholeEscape matches the escapes that have more than one character after the backslash.
+	wholeEscape = regexp.MustCompile(`^\\(?:x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|u\{|k<|c[A-Za-z])`)
+	octalEscape = regexp.MustCompile(`^\\(?:[0-3][0-7]{0,2}|[4-7][0-7]?)`)
+)
+
+// Warning returns a warning if a pattern is not valid JavaScript, or had another meaning in earlier releases; else "".
+func Warning(w Written) string {
+	if _, problem := repair(w); problem != "" {
+		return "regular expression: " + problem
+	}
+	return ""
+}
+
+// repair rewrites invalid syntax to what it meant in earlier releases. It also returns the first problem.
+func repair(w Written) (source, problem string) {
+	source, problem = rewrite(w, false)
+	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTried {
+		if _, err := NewMatcher(source, ""); err != nil {
+			return rewrite(w, true)
+		}
+	}
+	return source, problem
+}
+
+// maxTried bounds the patterns that are compiled to see whether they are valid only with POSIX classes.
+const maxTried = 1000
+
+// goClass returns the members of a class in Go's syntax, such as [[:digit:]], as ranges of code units.
+func goClass(class string) string {
+	var members strings.Builder
+	if re, err := syntax.Parse(class, syntax.Perl); err == nil {
+		for pair := range slices.Chunk(re.Rune, 2) {
+			fmt.Fprintf(&members, `\u%04x-\u%04x`, pair[0], min(pair[1], 0xffff))
+		}
+	}
+	return members.String()
+}
+
+// hyphens have the Unicode property Hyphen.
+const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
+
+func rewrite(w Written, posix bool) (source, problem string) {
+	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
+	groups := t.countNames()
+	pieces := make([]string, 0, len(t.src))
+	var open []int // for each open group, its first piece if it cannot be repeated, or else -1
+	classes := 0
+	for t.pos < len(t.src) {
+		rest, assertion := t.src[t.pos:], -1
+		c := t.next()
+		switch {
+		case c == "[" && (classes == 0 || w.Has('v')):
+			classes++
+		case c == "[" && posix && posixClass.MatchString(rest):
+			class := posixClass.FindString(rest)
+			problem = cmp.Or(problem, "the POSIX class "+class+" is not valid JavaScript; list the characters instead")
+			c, t.pos = goClass("["+class+"]"), t.pos-len(c)+len(class)
+		case c == `\p{Hyphen}`:
+			problem = cmp.Or(problem, `\p{Hyphen} is not valid JavaScript; write \p{Dash}`)
+			if c = hyphens; classes == 0 {
+				c = "[" + c + "]"
+			}
+		case len(c) == 2 && c[0] == '\\' && strings.IndexByte("aeAGzZ", c[1]) >= 0:
+			problem = cmp.Or(problem, "in JavaScript, "+c+" matches the letter "+c[1:]+`; write ^ or $ for an anchor, and \xHH for a control character`)
+		case c == "[" && problem == "" && posixClass.MatchString(rest):
+			problem = "JavaScript has no POSIX classes, so " + posixClass.FindString(rest) + " matches its own letters; list the characters instead"
+		case classes > 0 && c == "]":
+			classes--
+		case classes == 0 && (c == "^" || c == "$" || c == `\b` || c == `\B`):
+			assertion = len(pieces)
+		case t.unicode && len(c) == 2 && c[0] == '\\':
+			if meant, n := invalidEscape(rest, classes > 0, groups, len(t.names) > 0); n > 0 {
+				problem = cmp.Or(problem, rest[:n]+" is not valid JavaScript with the flag u, and is read as "+meant+"; write that")
+				c, t.pos = meant, t.pos-len(c)+n
+			}
+		case classes > 0:
+		case c == "(":
+			if open = append(open, -1); t.peek("?<=") || t.peek("?<!") || t.unicode && (t.peek("?=") || t.peek("?!")) {
+				open[len(open)-1] = len(pieces)
+			}
+		case c == ")" && len(open) > 0:
+			assertion, open = open[len(open)-1], open[:len(open)-1]
+		}
+		pieces = append(pieces, c)
+		if assertion >= 0 && (t.peek("*") || t.peek("+") || t.peek("?") || t.peek("{") && quantifierLength(t.src[t.pos:]) > 0) {
+			problem = cmp.Or(problem, c+t.src[t.pos:t.pos+1]+" repeats an assertion, which is not valid JavaScript and matches no characters; remove the quantifier, or write .* for any characters")
+			pieces[assertion] = "(?:" + pieces[assertion]
+			pieces = append(pieces, ")")
+		}
+	}
+	if problem == "" {
+		return w.Source, ""
+	}
+	return strings.Join(pieces, ""), problem
+}
+
+// invalidEscape returns what the escape at the start of s means without the flag u, and its length, if it is invalid
+// with that flag.
+func invalidEscape(s string, inClass bool, groups int, named bool) (meant string, n int) {
+	digits := s[1 : len(s)-len(strings.TrimLeft(s[1:], "0123456789"))]
+	number, _ := strconv.Atoi(digits) // too large for a group if it fails
+	switch c := s[1]; {
+	case digits == "0", digits != "" && c != '0' && !inClass && number <= groups:
+	case octalEscape.MatchString(s):
+		n = len(octalEscape.FindString(s))
+		code, _ := strconv.ParseUint(s[1:n], 8, 8) // it has matched
+		return fmt.Sprintf(`\x%02x`, code), n
+	case digits != "", c == 'B' && inClass, c == 'k' && (inClass || !named), strings.IndexByte("xukc", c) >= 0 && !wholeEscape.MatchString(s):
+		return fmt.Sprintf(`\x%02x`, c), 2
+	}
+	return "", 0
+}

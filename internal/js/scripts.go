@@ -1,0 +1,75 @@
+package js
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+	"weak"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
+)
+
+// keepUnused is how long compiled code is kept if no route runs it: long enough for the apply that follows a plan.
+const keepUnused = 2 * time.Minute
+
+// recent finds values by content hash while something uses them. It also keeps the last maxPrograms alive for
+// keepUnused.
+type recent[T any] struct {
+	index *sync.Map // of weak.Pointer[T]; allocated separately, so that cleanups do not keep the ring alive
+	ring  [maxPrograms]atomic.Pointer[T]
+	next  atomic.Uint64
+}
+
+func newRecent[T any]() *recent[T] { return &recent[T]{index: new(sync.Map)} }
+
+func (r *recent[T]) get(key [32]byte) *T {
+	if w, ok := r.index.Load(key); ok {
+		return w.(weak.Pointer[T]).Value()
+	}
+	return nil
+}
+
+func (r *recent[T]) put(key [32]byte, v *T) {
+	w, slot := weak.Make(v), r.next.Add(1)%maxPrograms
+	r.index.Store(key, w)
+	r.ring[slot].Store(v)
+	runtime.AddCleanup(v, func(index *sync.Map) { index.CompareAndDelete(key, w) }, r.index)
+	owner := weak.Make(r)
+	time.AfterFunc(keepUnused, func() {
+		if r := owner.Value(); r != nil {
+			r.ring[slot].CompareAndSwap(w.Value(), nil)
+		}
+	})
+}
+
+// script compiles sources, unless that has been done. A module that imports no other is compiled once, whichever
+// modules are listed with it.
+func (e *Engine) script(sources []Source, stubs bool) (*compiler.Script, error) {
+	const (
+		closed = iota
+		linked
+		stubbed
+	)
+	shadows := slices.ContainsFunc(sources[1:], func(s Source) bool { return e.modules[s.Name] != nil })
+	alone := contentHash(sources[:1], closed)
+	if script := e.scripts.get(alone); script != nil && !shadows {
+		return script, nil
+	}
+	key := contentHash(sources, map[bool]uint64{false: linked, true: stubbed}[stubs])
+	if script := e.scripts.get(key); script != nil {
+		return script, nil
+	}
+	options := e.compilerOptions
+	options.StubMissing = stubs
+	script, err := compiler.Compile(sources, options)
+	if err != nil {
+		return nil, err
+	}
+	if script.SelfContained && !shadows {
+		key = alone
+	}
+	e.scripts.put(key, script)
+	return script, nil
+}
