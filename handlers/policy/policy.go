@@ -17,6 +17,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/internal/memoize"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -126,12 +127,17 @@ func Register(spec Spec) {
 	info := policyinfo.Policy{Name: spec.Name, Help: spec.Help, Example: spec.Example, Options: options.Describe(sample)}
 	_, decodesItself := sample.(json.Unmarshaler)
 	info.TakesString = decodesItself && len(info.Options) == 0
+	var known memoize.Table[policyinfo.Traits]
 	policyinfo.Register(policyinfo.Entry{
 		Policy:   info,
 		Counters: spec.Counters,
 		Traits: func(data json.RawMessage) policyinfo.Traits {
-			handler, traits, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
-			return traits.classify(handler)
+			class := known.Get(data, func() policyinfo.Traits {
+				handler, traits, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
+				return traits.classify(handler)
+			})
+			class.IdentityHeaders = slices.Clone(class.IdentityHeaders)
+			return class
 		},
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/memoize"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -67,7 +68,7 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 				Secret string          `json:"secret"`
 				Any    json.RawMessage `json:"any"`
 			}
-			if step.Policy == "" || json.Unmarshal(step.Options, &options) != nil {
+			if step.Policy == "" || len(step.Options) <= len("{}") || json.Unmarshal(step.Options, &options) != nil {
 				continue
 			}
 			field := index(list, i) + "." + step.Policy
@@ -128,13 +129,35 @@ func readUse(use json.RawMessage) []Step {
 	if use == nil {
 		return nil
 	}
-	all, _ := parseUse(use)
-	return all
+	return slices.Clone(parsedUses.Get(use, func() []Step {
+		all, _ := parseUse(use)
+		return all
+	}))
 }
+
+// Many routes have the same list, and each check of a change reads it again.
+//
+//nolint:gochecknoglobals // caches of pure functions
+var (
+	parsedUses    memoize.Table[[]Step]
+	canonicalUses memoize.Table[bool]
+)
 
 // checkUse brings a list `use` into canonical form and says what is wrong with it, as far as that can be
 // said without the policies. An empty one is as good as none.
-func checkUse(use *json.RawMessage) []error {
+func checkUse(use *json.RawMessage) (errs []error) {
+	given, checked := *use, false
+	canonical := canonicalUses.Get(given, func() bool {
+		errs, checked = normalizeUse(use), true
+		return errs == nil && len(given) > 0 && bytes.Equal(*use, given)
+	})
+	if canonical || checked {
+		return errs
+	}
+	return normalizeUse(use)
+}
+
+func normalizeUse(use *json.RawMessage) []error {
 	if errs := checkOptionalJSON("use", use, MaxUseSize); errs != nil || *use == nil {
 		return errs
 	}

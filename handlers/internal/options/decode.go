@@ -42,6 +42,9 @@ func Decode(field string, data json.RawMessage, handler any) (Notes, error) {
 
 // checkRequired rejects options that have the tag required and are absent, null or the empty string.
 func checkRequired(field string, data json.RawMessage, handler any) error {
+	if !slices.ContainsFunc(fieldsOf(reflect.TypeOf(handler).Elem()), func(f reflect.StructField) bool { return f.Tag.Get("required") != "" }) {
+		return nil
+	}
 	for _, option := range Describe(handler) {
 		if !option.Required {
 			continue
@@ -143,7 +146,7 @@ func memberType(t reflect.Type, name string) reflect.Type {
 	if t.Kind() == reflect.Map {
 		return t.Elem()
 	}
-	for _, f := range reflect.VisibleFields(t) {
+	for _, f := range fieldsOf(t) {
 		if tag, flags, _ := strings.Cut(f.Tag.Get("json"), ","); tag != "" && strings.EqualFold(tag, name) && !strings.Contains(flags, "string") {
 			return f.Type
 		}
@@ -177,7 +180,7 @@ func strict(field string, data json.RawMessage, to any) error {
 // checkUnits rejects durations that lack their unit: 5 would be 5 ns.
 func checkUnits(field string, handler any) error {
 	v := reflect.ValueOf(handler).Elem()
-	for _, f := range reflect.VisibleFields(v.Type()) {
+	for _, f := range fieldsOf(v.Type()) {
 		if f.Type != durationType {
 			continue
 		}

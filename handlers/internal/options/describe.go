@@ -3,14 +3,26 @@ package options
 import (
 	"reflect"
 	"strings"
+	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+// fields caches [reflect.VisibleFields] by type.
+var fields sync.Map //nolint:gochecknoglobals // types do not change
+
+func fieldsOf(t reflect.Type) []reflect.StructField {
+	all, ok := fields.Load(t)
+	if !ok {
+		all, _ = fields.LoadOrStore(t, reflect.VisibleFields(t))
+	}
+	return all.([]reflect.StructField)
+}
+
 // Describe lists the options of a handler, with the documentation in its struct tags.
 func Describe(handler any) []policyinfo.Option {
 	all := []policyinfo.Option{}
-	for _, f := range reflect.VisibleFields(reflect.TypeOf(handler).Elem()) {
+	for _, f := range fieldsOf(reflect.TypeOf(handler).Elem()) {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" && f.Tag.Get("use") != "-" {
 			all = append(all, policyinfo.Option{
 				Name: name, Type: typeName(f.Type), Help: f.Tag.Get("help"), Default: f.Tag.Get("default"), Required: f.Tag.Get("required") == "true",

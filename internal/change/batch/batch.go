@@ -18,6 +18,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -44,20 +46,16 @@ type operationList []json.RawMessage
 // UnmarshalJSON implements [json.Unmarshaler]. It stops at the first operation that is too many: a
 // body has room for millions of empty ones.
 func (l *operationList) UnmarshalJSON(data []byte) error {
-	dec := json.NewDecoder(bytes.NewReader(data))
-	if start, err := dec.Token(); err != nil || start != json.Delim('[') {
+	list := gjson.ParseBytes(data) // valid, and faster to split than with another Decoder
+	if !list.IsArray() {
 		return resource.ValidationError(resource.Invalid("operations", "", "must be a list"))
 	}
 	*l = nil
-	for dec.More() {
+	for _, item := range list.ForEach {
 		if len(*l) == state.MaxOps {
 			return resource.Errorf(resource.TooLarge, "at most %d operations can be applied at once%s", state.MaxOps, Hint)
 		}
-		var raw json.RawMessage
-		if err := dec.Decode(&raw); err != nil {
-			return err
-		}
-		*l = append(*l, raw)
+		*l = append(*l, json.RawMessage(item.Raw))
 	}
 	return nil
 }

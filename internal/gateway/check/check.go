@@ -48,6 +48,7 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	c := &checker{
 		ctx: ctx, db: db, changes: changes, options: g.Options(), engine: g.Scripts.Engine, now: time.Now(),
 		modules: map[resource.Key]*resource.Module{}, routes: map[resource.Key]*resource.Route{}, bad: map[resource.Key]bool{},
+		validated: map[resource.Object]bool{},
 	}
 	if c.table, err = g.CurrentTable(ctx, db); err != nil {
 		return nil, err
@@ -118,6 +119,7 @@ type checker struct {
 	db      *state.DB
 	now     time.Time
 
+	validated  map[resource.Object]bool               // see valid
 	changed    map[resource.Key]bool                  // the routed resources that the changes put
 	proxies    []*resource.Service                    // changed services with a `proxy` object
 	users      []resource.PolicyHolder                // changed resources with steps

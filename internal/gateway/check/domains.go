@@ -18,7 +18,7 @@ func (c *checker) hostWarnings() {
 	}
 	for _, ch := range c.changes {
 		route, ok := ch.Object.(*resource.Route)
-		if !ok || len(route.Hosts) == 0 || route.Validate() != nil {
+		if !ok || len(route.Hosts) == 0 || !c.valid(route) {
 			continue
 		}
 		for i, host := range route.HostPatterns() {

@@ -15,7 +15,7 @@ import (
 func (c *checker) gather(r *state.Reader) error {
 	c.changed, c.programs = map[resource.Key]bool{}, map[routeEntry]*js.Program{}
 	for _, ch := range c.changes {
-		if user, ok := ch.Object.(resource.PolicyHolder); ok && user.Validate() == nil && len(user.Steps()) > 0 {
+		if user, ok := ch.Object.(resource.PolicyHolder); ok && c.valid(user) && len(user.Steps()) > 0 {
 			c.users = append(c.users, user)
 		}
 		if ch.Object != nil && gateway.Routed(ch.Target().Kind) {
@@ -56,7 +56,7 @@ func (c *checker) gather(r *state.Reader) error {
 		return err
 	}
 	for _, route := range c.routes {
-		if route == nil || route.Validate() != nil || len(route.Entries()) == 0 {
+		if route == nil || !c.valid(route) || len(route.Entries()) == 0 {
 			continue
 		}
 		c.touched = append(c.touched, route)
@@ -68,6 +68,16 @@ func (c *checker) gather(r *state.Reader) error {
 		}
 	}
 	return nil
+}
+
+// valid validates each resource once.
+func (c *checker) valid(obj resource.Object) bool {
+	valid, known := c.validated[obj]
+	if !known {
+		valid = obj.Validate() == nil
+		c.validated[obj] = valid
+	}
+	return valid
 }
 
 func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
@@ -101,7 +111,7 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 	}
 	for _, ch := range c.changes {
 		user, ok := ch.Object.(resource.PolicyHolder)
-		if !ok || user.Validate() != nil {
+		if !ok || !c.valid(user) {
 			continue
 		}
 		chain := []resource.PolicyHolder{user}

@@ -88,9 +88,18 @@ func (c *checker) tryPolicies() {
 	if c.options.Policies == nil {
 		return
 	}
+	type stepKey struct {
+		policy, options, when string
+		guard                 bool
+	}
+	valid := map[stepKey]bool{}
 	for _, user := range c.users {
 		for i, step := range user.Steps() {
-			c.reject(user.Key(), c.options.Policies.Try(fmt.Sprintf("use[%d]", i), step))
+			if key := (stepKey{step.Policy, string(step.Options), step.When, step.Guard}); !valid[key] {
+				err := c.options.Policies.Try(fmt.Sprintf("use[%d]", i), step)
+				valid[key] = err == nil
+				c.reject(user.Key(), err)
+			}
 		}
 	}
 }
@@ -99,7 +108,7 @@ func (c *checker) tryPolicies() {
 func (c *checker) checkConditions() {
 	for _, ch := range c.changes {
 		route, ok := ch.Object.(*resource.Route)
-		if !ok || route.When == "" || route.Validate() != nil || c.options.Policies == nil {
+		if !ok || route.When == "" || !c.valid(route) || c.options.Policies == nil {
 			continue
 		}
 		warnings, err := c.options.Policies.TryCondition(route.When)
