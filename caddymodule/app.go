@@ -22,6 +22,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -121,6 +122,8 @@ type App struct {
 	cluster  *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
 	allowed  []resource.HostPattern // parsed from AllowedDomains
 	objects  manifest.Resources     // read from the resource files
+	bundles  *npm.Cache             // of the modules in objects
+	recheck  bool                   // whether to check the objects that are stored as listed
 
 	background sync.WaitGroup
 	stop       context.CancelFunc // cancels the background work; nil if there is none
@@ -182,7 +185,8 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if !a.stores {
 		key = node.RunningKey(key)
 	}
-	if a.objects, err = a.readResources(); err != nil {
+	a.bundles, a.recheck = a.bundleCache(), a.changesChecks()
+	if a.objects, err = a.readResources(a.bundles); err != nil {
 		return err
 	}
 	if a.node, err = node.Acquire(key); err != nil {
@@ -264,6 +268,7 @@ func (a *App) Start() error {
 	if open {
 		a.node.Unlock(ctx) // with the keys of this configuration
 	}
+	a.saveBundles()
 	return a.store(a.ctx) // compiling takes as long as the files need; each wait for the store has its own timeout
 }
 

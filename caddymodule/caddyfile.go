@@ -26,7 +26,7 @@ func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	if err := a.UnmarshalCaddyfile(d); err != nil {
 		return nil, err
 	}
-	a.ResourcesDigest = digestResources(a.Resources)
+	a.ResourcesDigest = digestResources(a.Resources, a.bundleCache())
 	return httpcaddyfile.App{Name: "dgate", Value: caddyconfig.JSON(a, nil)}, nil
 }
 

@@ -15,6 +15,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -23,13 +25,13 @@ import (
 
 // readResources reads the resource files. A wildcard without matches is only a warning, since an empty directory may
 // be intended.
-func (a *App) readResources() (manifest.Resources, error) {
+func (a *App) readResources(bundles *npm.Cache) (manifest.Resources, error) {
 	patterns, err := expand("resources", a.Resources)
 	if err != nil {
 		return nil, err
 	}
 	unset := false
-	files, err := manifest.Reader{Listed: a.Env, Env: func(name string) (string, bool) {
+	files, err := manifest.Reader{MaxSize: manifest.MaxExport, Bundles: bundles, Listed: a.Env, Env: func(name string) (string, bool) {
 		value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to it
 		unset = unset || !set
 		return value, set
@@ -51,12 +53,12 @@ func (a *App) readResources() (manifest.Resources, error) {
 
 // digestResources computes resources_digest for patterns. It returns "" if this process cannot expand all their
 // placeholders.
-func digestResources(patterns []string) string {
+func digestResources(patterns []string, bundles *npm.Cache) string {
 	patterns, err := expand("resources", patterns)
 	if err != nil {
 		return ""
 	}
-	return manifest.Digest(patterns)
+	return manifest.Digest(patterns, bundles)
 }
 
 // expand replaces placeholders in the values of an option. The error names the option and the first
@@ -168,7 +170,12 @@ func (a *App) lastRestore() string {
 // load passes the resource files to the store, and logs what it leaves out.
 func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	listed := listedOf(a.objects)
-	loaded, err := a.Writer().Load(state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, listed, mode)
+	for i := range listed {
+		listed[i].Recheck = a.recheck
+	}
+	writer := a.Writer()
+	writer.Divide = cli.Divide
+	loaded, err := writer.Load(state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, listed, mode)
 	if !resource.Passes(err) {
 		a.logSkipped(loaded.Skipped)
 	}
@@ -189,7 +196,7 @@ func listedOf(resources manifest.Resources) []change.Listed {
 
 // currentFiles reads the resource files again, without loading them.
 func (a *App) currentFiles() (node string, listed []change.Listed, err error) {
-	resources, err := a.readResources()
+	resources, err := a.readResources(a.bundles.Next())
 	return a.node.Store.Status().ID, listedOf(resources), err
 }
 

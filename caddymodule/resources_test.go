@@ -16,7 +16,7 @@ func TestDigestOfExpanded(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "a.yaml"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return digestResources(patterns)
+		return digestResources(patterns, nil)
 	}
 	if got := write("namespaces: [{name: a}]\n"); got != "" {
 		t.Errorf("digest %s without the variable", got)

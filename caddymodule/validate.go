@@ -75,8 +75,10 @@ func (a *App) try(ctx context.Context, changes []change.Change) (warnings []stri
 	if err != nil {
 		return nil, err
 	}
-	plan, err := g.Writer().Plan(ctx, changes...)
-	return plan.Warnings, errors.Join(err, g.Close())
+	writer := g.Writer()
+	writer.Divide = cli.Divide
+	warnings, err = writer.PlanBatches(ctx, changes)
+	return warnings, errors.Join(err, g.Close())
 }
 
 // complete returns the changes for the resource files, omitting those with references that only an existing store

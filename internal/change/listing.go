@@ -100,6 +100,12 @@ func digest(data []byte) string {
 
 // stored returns the version of the stored resource, 0 if there is none, and whether storing obj would not change it.
 func (a *attempt) stored(obj resource.Object) (version uint64, same bool, err error) {
+	if len(resource.SecretFields(obj)) == 0 { // encoding is much faster than decoding
+		data, _ := resource.Encode(obj) // errors recur below
+		if rec, found, _ := a.db.Get(obj.Key()); found && bytes.Equal(data, rec.Data) {
+			return rec.Version, true, nil
+		}
+	}
 	before, rec, err := state.Load[resource.Object](a.db, obj.Key())
 	if before == nil || err != nil {
 		return 0, false, err

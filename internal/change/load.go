@@ -12,6 +12,8 @@ import (
 type Listed struct {
 	Object resource.Object
 	File   string
+	// Recheck has the resource checked even if it is stored as listed, because the node's configuration has changed.
+	Recheck bool
 }
 
 // LoadMode selects what [Writer.Load] applies.
@@ -41,7 +43,8 @@ type Loaded struct {
 // maxLoads is how often a load is tried while other nodes load their files.
 const maxLoads = 10
 
-// Load applies the resource files of a node in one transaction. listed is in dependency order. A resource is applied if
+// Load applies the resource files of a node, in one transaction if they fit. listed is in dependency order.
+// A resource is applied if
 //
 //   - no node has applied this edition of it before,
 //   - the node goes back to it from a later edition, which is a rollback,
@@ -50,9 +53,6 @@ const maxLoads = 10
 //
 // So a node that restarts, is new, or catches up with the others' files overwrites nothing.
 func (w *Writer) Load(ctx context.Context, node string, listed []Listed, mode LoadMode) (loaded Loaded, err error) {
-	if len(listed) > state.MaxOps {
-		return loaded, resource.Errorf(resource.TooLarge, "the files must not list more than %d resources; use dgate-cli apply for more", state.MaxOps)
-	}
 	db := w.Store.DB()
 	if len(listed) == 0 { // there is only something to do if the node had files before
 		if db == nil {
@@ -121,18 +121,16 @@ func (w *Writer) load(ctx context.Context, node string, listed []Listed, mode Lo
 		}
 	case mode != RecordOnly:
 		for _, one := range listed {
-			changes = append(changes, Change{Object: one.Object})
+			if _, same, _ := a.stored(one.Object); !same || one.Recheck { // applying it reports an error
+				changes = append(changes, Change{Object: one.Object})
+			}
 		}
 	}
 	if len(changes)+len(records) == 0 {
 		loaded.Warnings = revived
 		return loaded, nil
 	}
-	err := w.attempts(ctx, changes, func(a *attempt) error {
-		a.beside = records
-		results, err := a.run(ctx)
-		loaded.Warnings = append(results.Warnings, revived...)
-		return err
-	})
+	warnings, err := w.applyListed(ctx, changes, records)
+	loaded.Warnings = append(warnings, revived...)
 	return loaded, err
 }

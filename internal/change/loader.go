@@ -28,6 +28,7 @@ type loader struct {
 	*attempt
 	mode LoadMode
 	keep int // editions of each resource
+	room int // for serials in after
 	// before and after have the serials that the node loaded last time and this time, by listing name.
 	before, after map[string]uint64
 	items         []item
@@ -56,7 +57,8 @@ func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
 		return err
 	}
 	l.after = make(map[string]uint64, len(listed))
-	l.keep = min(maxEditions, totalEditions/max(len(listed), min(len(l.before), state.MaxOps), 1))
+	l.keep = min(maxEditions, totalEditions/min(max(len(listed), len(l.before), 1), state.MaxOps))
+	l.room = max(len(listed), state.MaxOps) + state.MaxOps
 	for _, one := range listed {
 		if err := one.Object.Validate(); err != nil { // for the canonical form
 			return fmt.Errorf("%s: %w", one.Object.Key(), resource.ValidationError(err))
@@ -216,7 +218,7 @@ func (l *loader) release(list *listing, name string) error {
 	} else if i >= 0 {
 		serial = max(serial, list.Editions[i].Serial)
 	}
-	if len(l.after) < 2*state.MaxOps {
+	if len(l.after) < l.room {
 		l.after[name] = serial
 	}
 	return nil
@@ -238,8 +240,7 @@ func (l *loader) forgetNodes(self string) error {
 	})
 }
 
-// split returns the changes and the skipped resources. Resources that are stored as listed are among the changes, so
-// that they are checked against the node's new configuration.
+// split returns the changes and the skipped resources.
 func (l *loader) split() (changes []Change, skipped []Listed) {
 	missing := map[resource.Key]*item{}
 	var applied []*item
@@ -260,6 +261,7 @@ func (l *loader) split() (changes []Change, skipped []Listed) {
 	}
 	for _, it := range l.items {
 		switch {
+		case it.same && !it.Recheck:
 		case it.apply:
 			changes = append(changes, Change{Object: it.Object})
 		case it.same:

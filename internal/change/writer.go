@@ -64,6 +64,8 @@ func (c Change) Target() resource.Key {
 // Writer makes changes.
 type Writer struct {
 	Store Store
+	// Divide splits resource files that do not fit in one command. It may be nil.
+	Divide Divider
 	// Code may be nil: then nothing is compiled.
 	Code Code
 	// Sealer may be nil: then no secret can be stored.

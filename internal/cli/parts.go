@@ -87,18 +87,25 @@ func divide(ops []adminclient.Operation) (division, error) {
 	return d.division, nil
 }
 
-// Batches splits resources, which are in dependency order, as apply does.
-func Batches(objs []resource.Object) ([][]resource.Object, error) {
+// Divide splits resources, which are in dependency order, as apply does. It returns the indexes of each batch, and
+// of the resources in earlier batches that it needs.
+func Divide(objs []resource.Object) (batches, needs [][]int, err error) {
 	if len(objs) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	ops := make([]adminclient.Operation, len(objs))
 	for i, obj := range objs {
 		ops[i].Put = obj
 	}
 	divided, err := divide(ops)
-	batches := make([][]resource.Object, len(divided.parts))
-	for i, part := range divided.parts {
+	return divided.parts, divided.grounds, err
+}
+
+// Batches returns the batches of [Divide].
+func Batches(objs []resource.Object) ([][]resource.Object, error) {
+	parts, _, err := Divide(objs)
+	batches := make([][]resource.Object, len(parts))
+	for i, part := range parts {
 		for _, n := range part {
 			batches[i] = append(batches[i], objs[n])
 		}

@@ -16,6 +16,7 @@ import (
 type payloadFile struct {
 	module *resource.Module
 	path   string
+	code   []byte
 
 	field, file string // where the resource file names it
 	line        int
@@ -30,7 +31,7 @@ func (l *loader) bundle() {
 	importable := l.objs.importable()
 	for _, src := range l.sources {
 		m := src.module
-		file := npm.File{Path: src.path, Code: m.Payload, Limit: resource.MaxModuleSize, Watch: l.reader.Watch}
+		file := npm.File{Path: src.path, Code: m.Payload, Limit: resource.MaxModuleSize, Watch: l.reader.Watch, Cache: l.reader.Bundles}
 		// Without a user in these files, the module's routes are elsewhere, and "./name" may be any stored module.
 		if lists, used := importable[m.Key()]; used {
 			file.Module = func(path string) bool {

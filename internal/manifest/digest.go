@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -16,8 +17,12 @@ import (
 // nothing, or something is wrong, which Load will report. It does not depend on the environment,
 // so that a configuration can be adapted elsewhere, and gives away nothing of it. Modification times
 // stand for secrets: those in {file.PATH}, and those written into a resource file.
-func Digest(patterns []string) string {
-	objs, err := Load(patterns, nil)
+func Digest(patterns []string, bundles *npm.Cache) string {
+	if bundles != nil {
+		bundles.Digests = true
+	}
+	files, err := Reader{MaxSize: MaxExport, Bundles: bundles}.Read(patterns)
+	objs := files.Resources
 	if err != nil || len(objs) == 0 {
 		return ""
 	}
@@ -28,6 +33,10 @@ func Digest(patterns []string) string {
 			if placeholder.ReplaceAllString(*f.Value, "") != "" {
 				*f.Value = strings.Join(placeholder.FindAllString(*f.Value, -1), "") + modified(file)
 			}
+		}
+		if m, ok := obj.Object.(*resource.Module); ok { // faster than encoding it
+			sum := sha256.Sum256(m.Payload)
+			m.Payload = sum[:]
 		}
 		data, err := resource.Encode(obj.Object)
 		if err != nil {

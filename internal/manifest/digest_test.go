@@ -19,7 +19,7 @@ func TestDigestOfSecrets(t *testing.T) {
 		if err := os.Chtimes(name, time.Time{}, time.Unix(modified, 0)); err != nil {
 			t.Fatal(err)
 		}
-		return Digest([]string{filepath.Join(dir, "f.yaml")})
+		return Digest([]string{filepath.Join(dir, "f.yaml")}, nil)
 	}
 	literal := func(value string, modified int64) string {
 		return write("f.yaml", "secrets: [{name: s, data: "+value+"}]\n", modified)

@@ -150,6 +150,9 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 	}
 	obj, err := resource.Decode(kind, object(fields), resource.Strict)
 	if err == nil {
+		if m, ok := obj.(*resource.Module); ok && src.path != "" {
+			m.Payload = src.code
+		}
 		if key := obj.Key(); key.Namespace == "" && kind.Scope != resource.Global {
 			key.Namespace = cmp.Or(l.reader.Namespace, resource.DefaultNamespace)
 			obj.SetKey(key)
@@ -205,8 +208,8 @@ func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (
 			l.fail(lineOf(node, name), "%s: %s: %w", kind.Name, name, err)
 			return nil, src, false
 		}
-		src = payloadFile{path: path, field: name, file: l.file, line: lineOf(node, name)}
-		m.name, m.value = f.Name, jsonOf(data) // []byte is base64 in JSON
+		src = payloadFile{path: path, code: data, field: name, file: l.file, line: lineOf(node, name)}
+		m.name, m.value = f.Name, jsonOf(data[:min(len(data), 1)]) // item sets the rest, which is slow to pass through JSON
 	}
 	return fields, src, true
 }

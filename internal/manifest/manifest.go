@@ -22,6 +22,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -65,6 +66,8 @@ type Reader struct {
 	// Watch is called with each payload file, and with each path that its bundle depends on, also if reading fails.
 	// Calls may be concurrent. Optional.
 	Watch func(path string)
+	// Bundles spares bundling modules again. Optional, and not for use with Watch.
+	Bundles *npm.Cache
 
 	uploaded bool // see [ReadUpload]
 }

@@ -184,13 +184,13 @@ secrets:
 // A digest needs no environment, and sees an edit.
 func TestDigest(t *testing.T) {
 	dir := unpack(t, "-- f.yaml --\nsecrets:\n  - {name: key, data: '{env.NOT_SET}'}\n-- g.yaml --\nsecrets:\n  - {name: key, data: '{env.OTHER}'}\n")
-	f, g := Digest([]string{dir + "/f.yaml"}), Digest([]string{dir + "/g.yaml"})
+	f, g := Digest([]string{dir + "/f.yaml"}, nil), Digest([]string{dir + "/g.yaml"}, nil)
 	if f == "" || f == g {
 		t.Errorf("digests %q and %q", f, g)
 	}
 	// A key that is not there yet does not fit the certificate.
 	dir = unpack(t, "-- f.yaml --\ndomains:\n  - {name: d, patterns: [a.example.com], cert: '{env.CERT}', key: '{env.KEY}'}\n")
-	if Digest([]string{dir + "/f.yaml"}) == "" {
+	if Digest([]string{dir + "/f.yaml"}, nil) == "" {
 		t.Error("no digest of a domain")
 	}
 }

@@ -1,0 +1,62 @@
+package change_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// countingCode counts the resources that it checks.
+type countingCode struct{ checked int }
+
+func (c *countingCode) Check(_ context.Context, _ *state.DB, changes []change.Change) ([]string, error) {
+	c.checked += len(changes)
+	return nil, nil
+}
+
+func (*countingCode) Live(context.Context, uint64) error { return nil }
+
+func TestLoadChecksOnlyEdits(t *testing.T) {
+	for _, level := range []int{state.LevelRollouts - 1, state.LevelRollouts} {
+		f, code := newFleet(t, level), new(countingCode)
+		f.load("A", change.Edited, "s=1", "r=1")
+		f.Code = code
+		f.load("A", change.Edited, "s=1", "r=1")
+		f.load("B", change.Edited, "s=1", "r=1")
+		f.load("A", change.Reloaded, "s=1", "r=2")
+		if code.checked != 1 {
+			t.Errorf("level %d: checked %d resources after one edit", level, code.checked)
+		}
+		_, err := f.Load(t.Context(), "A", []change.Listed{{Object: fleetObject("s=1"), Recheck: true}}, change.Reloaded)
+		if err != nil || code.checked != 2 {
+			t.Errorf("level %d: no check for a new configuration: %v", level, err)
+		}
+	}
+}
+
+func TestLoadInBatches(t *testing.T) {
+	f := newFleet(t, state.LevelRollouts)
+	f.Divide = func(objs []resource.Object) (batches, needs [][]int, _ error) {
+		var earlier []int
+		for i := range objs {
+			batches, needs, earlier = append(batches, []int{i}), append(needs, earlier), append(earlier, i)
+		}
+		return batches, needs, nil
+	}
+	before := f.store.DB().Applied()
+	_, err := f.Load(t.Context(), "A", []change.Listed{{Object: fleetObject("s2=1")}, {Object: fleetObject("r=1")}}, change.Edited)
+	if err == nil || f.store.DB().Applied() != before {
+		t.Fatalf("the second batch lacks its service; stored %q, error %v", f.stored(), err)
+	}
+	f.load("A", change.Edited, "s=1", "r=1")
+	if n := f.store.DB().Applied() - before; n != 3 {
+		t.Errorf("%d commands, want two batches and the records", n)
+	}
+	f.command("r")
+	if skipped := f.load("A", change.Edited, "s=1", "r=1").Skipped; len(skipped) != 1 {
+		t.Errorf("a restart undid a deletion: %s", f.stored())
+	}
+}
