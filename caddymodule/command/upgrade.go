@@ -69,6 +69,10 @@ var behaviorChanges = []behaviorChange{
 		}
 		return r.count(func(s storedStep) bool { return s.Policy == "cache" }) > 0 && len(r.Modules)+r.count(reads) > 0
 	}},
+	{state.LevelDeny, "llm rejects requests for stored completions without allow_stored, restricts the models of tools, " +
+		"and no longer forwards the client's cookies", func(r storedRoute) bool {
+		return r.count(func(s storedStep) bool { return s.Policy == "llm" }) > 0
+	}},
 	{state.LevelDeny, "a 4xx status in the service's retryOn no longer makes an upstream unhealthy", func(r storedRoute) bool {
 		return r.service != nil && slices.ContainsFunc(r.service.RetryOn, func(status int) bool { return status < 500 })
 	}},
