@@ -140,6 +140,7 @@ func TestLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.counted(t, "requestHandler", "cpu", 1)
+		g.do(harness.Request{URL: "/other"}) // new limits replace all VMs
 		if metrics := g.page(t, "/metrics"); !regexp.MustCompile(`(?m)^dgate_script_vms [1-8]$`).MatchString(metrics) || !strings.Contains(metrics, "dgate_script_vms_idle ") {
 			t.Errorf("no gauges of VMs, or more VMs than there may be:\n%s", metrics)
 		}
