@@ -16,7 +16,7 @@ type Findings struct {
 	// Globals has the first use of each global that does not exist. It omits globals that the code defines or tests
 	// for, and code that depends on such a test.
 	Globals []Reference
-	// Patterns are warnings about regular expressions, with their positions.
+	// Patterns are warnings about regular expressions and features of Workers, with their positions.
 	Patterns []string
 }
 
@@ -45,11 +45,13 @@ func (t *tree) lint(o Options) (found Findings) {
 	g := &globals{tree: t, exists: o.HasGlobal, known: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true}}
 	walk(t.Program, func(node any) {
 		g.collect(node)
-		if w, ok := constantPattern(node); ok && len(found.Patterns) < MaxFindings {
-			if warning := regex.Warning(w); warning != "" {
-				if at := t.editable(node.(ast.Node).Idx0()); at != "" {
-					found.Patterns = append(found.Patterns, at+": "+warning)
-				}
+		warning := workersWarning(node)
+		if w, ok := constantPattern(node); ok {
+			warning = regex.Warning(w)
+		}
+		if warning != "" && len(found.Patterns) < MaxFindings {
+			if at := t.editable(node.(ast.Node).Idx0()); at != "" {
+				found.Patterns = append(found.Patterns, at+": "+warning)
 			}
 		}
 	})
