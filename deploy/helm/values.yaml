@@ -3,6 +3,9 @@
 # 1, 3 or 5 nodes, which tolerate 0, 1 or 2 failures. Change it with helm upgrade, not with kubectl scale.
 replicas: 3
 
+# helm upgrade fails if it would restart a pod while another is not ready, unless that one is listed here.
+ignoreUnreadyPods: []
+
 image:
   repository: ghcr.io/dgate-io/caddy-dgate
   # The default is the version of the chart.
@@ -19,6 +22,8 @@ service:
   annotations: {}
   # Local preserves the client's IP address with the types LoadBalancer and NodePort.
   externalTrafficPolicy: Local
+  # The CIDR ranges of the clients that a LoadBalancer admits. The default is all.
+  loadBalancerSourceRanges: []
 
 # How long a stopping pod fails its probes but still serves requests. Make it longer than your load balancer needs
 # to stop using a pod, often 30 to 60 seconds in a cloud. The pod is killed 55 seconds after that.
@@ -70,7 +75,13 @@ resources:
 # The domain of the Kubernetes cluster's DNS.
 clusterDomain: cluster.local
 
+# For the pods and for their containers. Both are merged into defaults that meet the restricted Pod Security Standard,
+# with user and group 65532. "" removes a default: on OpenShift, set the pod's runAsUser, runAsGroup and fsGroup to it.
+podSecurityContext: {}
+securityContext: {}
+
 # These are added to the pods unchanged.
+podLabels: {}
 podAnnotations: {}
 extraEnv: []
 extraVolumes: []

@@ -5,6 +5,7 @@ package deploy
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -40,12 +41,9 @@ func TestChartDefaults(t *testing.T) {
 	}
 
 	t.Log("the budget allows one eviction at a time, and the pod returns with a new address")
-	evict := func(pod string) error {
-		return k.call("POST", core+"/pods/"+pod+"/eviction", `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "`+pod+`"}}`, nil)
-	}
 	g.underLoad(func() {
-		eventually(t, "an eviction", func() error { return evict("dgate-2") })
-		wantError(t, evict("dgate-1"), "disruption budget")
+		eventually(t, "an eviction", func() error { return k.evict("dgate-2") })
+		wantError(t, k.evict("dgate-1"), "disruption budget")
 		k.awaitNewAddress("dgate-2", address)
 		k.awaitSame(id, 3)
 	})
@@ -112,7 +110,7 @@ func TestChartScaling(t *testing.T) {
 	k.hide("dgate-1", "dgate-2")
 	k.replace("persistentvolumeclaims/data-dgate-0", "pods/dgate-0")
 	awaitJoining(t, k.container, "dgate-0", "1 of the 3 servers")
-	check(t, k.helm("replicas=5"))
+	check(t, k.helm("replicas=5", "ignoreUnreadyPods={dgate-0}"))
 	awaitJoining(t, k.container, "dgate-3", "3 of the 5 servers")
 	awaitJoining(t, k.container, "dgate-4", "3 of the 5 servers")
 	ready, err := k.endpoints("kubernetes.io/service-name=dgate")
@@ -194,11 +192,38 @@ func TestChartOptions(t *testing.T) {
 }
 
 func TestChartRendersValues(t *testing.T) {
-	out, err := run("helm", "template", "dgate", chart, "--set", "shutdownDelaySeconds=45,storage.size=1.5Gi")
-	check(t, err)
-	for _, want := range []string{"shutdown_delay 45s\n", "terminationGracePeriodSeconds: 100\n", "storage: 1.5Gi"} {
-		if !strings.Contains(out, want) {
-			t.Errorf("the manifests lack %q", want)
+	for values, want := range map[string]string{
+		"shutdownDelaySeconds=45": "shutdown_delay 45s\n",
+		"shutdownDelaySeconds=46": "terminationGracePeriodSeconds: 101\n",
+		"storage.size=1.5Gi":      "storage: 1.5Gi",
+		"backup.interval=1w":      "interval 1w\n",
+		"podLabels.team=edge":     `"team": "edge"`,
+
+		"service.type=LoadBalancer,service.loadBalancerSourceRanges={192.0.2.0/24}": `loadBalancerSourceRanges: ["192.0.2.0/24"]`,
+
+		"securityContext.readOnlyRootFilesystem=false": `{"drop":["ALL"]},"readOnlyRootFilesystem":false}`,
+		"securityContext.capabilities.add={CHOWN}":     `{"add":["CHOWN"],"drop":["ALL"]}`,
+		"podSecurityContext.runAsUser=":                `"runAsNonRoot":true,"seccompProfile"`,
+		"podSecurityContext.runAsUser=1000660000":      `"runAsUser":1000660000,`,
+		// As after --reuse-values from a release without these values.
+		"podSecurityContext=null,securityContext=null,podLabels=null,ignoreUnreadyPods=null": `"runAsUser":65532`,
+	} {
+		out, err := run("helm", "template", "dgate", chart, "--set", values)
+		if check(t, err); !strings.Contains(out, want) {
+			t.Errorf("with %s, the manifests lack %q", values, want)
+		}
+	}
+}
+
+func TestChartAsSubchart(t *testing.T) {
+	parent := t.TempDir()
+	check(t, os.CopyFS(parent+"/charts/dgate", os.DirFS(chart)))
+	check(t, os.WriteFile(parent+"/Chart.yaml", []byte(`{apiVersion: v2, name: shop, version: 1.0.0,
+  dependencies: [{name: dgate, version: 0.0.0, condition: dgate.enabled}]}`), 0o600))
+	for _, enabled := range []bool{true, false} {
+		out, err := run("helm", "template", "shop", parent, "--set", fmt.Sprint("global.stage=test,dgate.replicas=5,dgate.enabled=", enabled))
+		if check(t, err); strings.Contains(out, "advertise shop-dgate-4.") != enabled {
+			t.Errorf("enabled=%t renders %.300s", enabled, out)
 		}
 	}
 }
@@ -221,6 +246,9 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		"existingSecret=My Secret":                     "existingSecret",
 		"caddyfile.tls=issuer internal":                "https.enabled",
 		"backup.enabled=false,backup.existingClaim=it": "backup.enabled",
+		"enabled=false":                                "condition",
+		`podLabels.app\.kubernetes\.io/name=x`:         "podLabels",
+		"service.loadBalancerSourceRanges={::1/128}":   "service.type",
 	} {
 		t.Run(values, func(t *testing.T) {
 			cmd := exec.Command("helm", "template", "dgate", chart, "--set", values)

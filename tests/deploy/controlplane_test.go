@@ -33,7 +33,8 @@ type kubernetes struct {
 }
 
 // newKubernetes starts a control plane with one namespace, which enforces the restricted Pod Security Standard.
-func newKubernetes(t *testing.T) *kubernetes {
+// The feature gates apply to the controllers.
+func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 	t.Helper()
 	network := newNetwork(t)
 	k := &kubernetes{t: t, token: rand.Text()}
@@ -53,7 +54,7 @@ func newKubernetes(t *testing.T) *kubernetes {
 		"--token-auth-file", tempFile(t, k.token+",test,test,system:masters"),
 		"--service-account-issuer", apiServer, "--service-account-key-file", key, "--service-account-signing-key-file", key)
 	eventually(t, "the API server", func() error { return k.call("GET", "/readyz", "", nil) })
-	daemon(t, "kube-controller-manager", "--kubeconfig", config, "--leader-elect=false", "--secure-port=0",
+	daemon(t, "kube-controller-manager", "--kubeconfig", config, "--leader-elect=false", "--secure-port=0", "--feature-gates="+strings.Join(gates, ","),
 		"--controllers=statefulset,job,endpointslice,disruption,garbagecollector,pvc-protection,serviceaccount")
 	k.must("POST", "/api/v1/nodes", `{"metadata": {"name": "machine"}}`, nil)
 	k.must("POST", "/api/v1/namespaces",

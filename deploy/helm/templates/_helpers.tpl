@@ -31,18 +31,53 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "dgate.name" .) | dig "metadata" "annotations" "dgate.io/replicas" "0" }}
 {{- end -}}
 
+{{/*
+Fails if a rollout would stop a ready pod while another is down. Kubernetes replaces pods from the highest number
+down, and does not look at the lower ones: https://github.com/kubernetes/kubernetes/issues/96218
+*/}}
+{{- define "dgate.checkRollout" -}}
+{{- $down := list -}}
+{{- range min (include "dgate.previousReplicas" .) .Values.replicas | int | until -}}
+{{- $name := printf "%s-%d" (include "dgate.name" $) . -}}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace $name -}}
+{{- $ready := false -}}
+{{- range dig "status" "conditions" list $pod -}}
+{{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) -}}
+{{- $ready = true -}}
+{{- end -}}
+{{- end -}}
+{{- if and $ready $down -}}
+{{- fail (printf "this upgrade would restart %s while %s is not ready, which can cost the quorum: wait until it is ready, or accept that with --set 'ignoreUnreadyPods={%s}'" $name (join " and " $down) (join "," $down)) -}}
+{{- else if not (or $ready (has $name ($.Values.ignoreUnreadyPods | default list))) -}}
+{{- $down = append $down $name -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Merges the user's fields into defaults, as JSON. An empty string removes a field. The defaults are not in values.yaml,
+which helm upgrade --reuse-values does not read.
+*/}}
+{{- define "dgate.override" -}}
+{{- $fields := first . -}}
+{{- range $field, $value := last . -}}
+{{- if or (kindIs "invalid" $value) (eq (toString $value) "") -}}
+{{- $_ := unset $fields $field -}}
+{{- else if kindIs "map" $value -}}
+{{- $_ := set $fields $field (include "dgate.override" (list (get $fields $field | default dict) $value) | fromJson) -}}
+{{- else -}}
+{{- $_ := set $fields $field $value -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $fields -}}
+{{- end -}}
+
 {{/* The fields that all pods have. */}}
 {{- define "dgate.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  fsGroup: 65532
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile:
-    type: RuntimeDefault
+{{- $defaults := dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+securityContext: {{ include "dgate.override" (list $defaults .Values.podSecurityContext) }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
@@ -61,9 +96,6 @@ imagePullSecrets:
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 resources: {{ toJson .Values.resources }}
 terminationMessagePolicy: FallbackToLogsOnError
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities:
-    drop: [ALL]
+{{- $defaults := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+securityContext: {{ include "dgate.override" (list $defaults .Values.securityContext) }}
 {{- end -}}

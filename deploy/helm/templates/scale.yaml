@@ -35,6 +35,9 @@ spec:
       labels:
         app.kubernetes.io/name: dgate-leave
         app.kubernetes.io/instance: {{ .Release.Name | quote }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
     spec:
       {{- include "dgate.pod" . | nindent 6 }}
       restartPolicy: Never

@@ -3,7 +3,8 @@ replicas: 1
 existingSecret: own
 image: { repository: registry.test/dgate, tag: v1.2.3, pullSecrets: [registry] }
 service:
-  type: NodePort
+  type: LoadBalancer
+  loadBalancerSourceRanges: [192.0.2.0/24]
   annotations: { example.test/note: "one: two" }
 https: { enabled: true }
 storage: { size: 2Gi, className: fast }
@@ -19,6 +20,9 @@ caddyfile:
   cluster: name shop
   site: log
   tls: issuer internal
+podSecurityContext: { runAsUser: 1000660000, runAsGroup: 2000, fsGroup: 2000 }
+securityContext: { runAsNonRoot: true }
+podLabels: { example.test/team: "1" }
 podAnnotations: { example.test/note: "true" }
 extraEnv: [{ name: STAGE, value: test }]
 extraVolumes: [{ name: scratch, emptyDir: {} }]
