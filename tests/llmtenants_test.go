@@ -34,7 +34,7 @@ func TestLLMIsolation(t *testing.T) {
 	route["use"] = []fields{models(fields{}), with("key-auth", fields{"forward": true}), with("caddy", "request_header +Cookie own=1")}
 	g.put("route", "llm", route)
 	g.put("route", "short", fields{"paths": []string{"/ask"}, "rewrite": chatPath, "service": "main", "use": route["use"]})
-	for _, line := range []string{"GET " + chatPath, "GET /ask", "GET /v1/chat/Completion%73;a/", "GET " + chatPath + "/1/messages", "DELETE /v1/responses/1"} {
+	for _, line := range []string{"GET " + chatPath, "GET /ask", "GET /v1/chat/Completion%73;a/", "GET " + chatPath + "/1/messages", "DELETE /v1/responses/1", "DELETE /v1/models/ft"} {
 		g.wantText(line, send(line), " 403 ", "allow_stored")
 	}
 	for _, line := range []string{"POST /ask", "GET /v1/files"} {
@@ -49,6 +49,12 @@ func TestLLMIsolation(t *testing.T) {
 	g.wantText("the models without a key", send("GET /v1/models", "X-Api-Key", ""), " 401 ")
 	g.put("route", "llm", llmRoute(with("llm", fields{"allow_stored": true})))
 	g.wantText("with allow_stored", send("DELETE /v1/responses/1"), "echo ")
+
+	g.service("main", nil, echo.URL)
+	g.wantText("the client's own key", send("POST "+chatPath, "Api-Key", "own-key"), "own-key")
+	if got := send("POST "+chatPath, "Authorization", "Basic YWRhOng="); !strings.Contains(got, "echo ") || strings.Contains(got, "Basic") {
+		t.Errorf("ada's password: %s", got)
+	}
 
 	const use = `use:=[{"key-auth": {}}, {"llm": {"models": {"a": [{}, {"service": "main"}]}}}]`
 	g.wantText("a wide route", g.cli("route", "create", "wide", "paths=/wide/*", "service=main", use), "/wide/* lets through", "service main: set retryOn")

@@ -54,6 +54,8 @@ func KindOf(method, path string) Kind {
 		return Stored
 	case reads && slices.Contains(all, "models"):
 		return Models
+	case method == http.MethodDelete && slices.Contains(all, "models"): // a fine-tuned one
+		return Stored
 	}
 	return Other
 }

@@ -20,15 +20,15 @@ var keyHeaders = []string{"Authorization", "X-Api-Key", "Api-Key", "X-Goog-Api-K
 
 // WithholdCredentials removes the client's credentials from a request that is about to be proxied, and leaves what steps and
 // hooks have set. If the service has no credential, the client's key passes, because it can only be meant for the provider.
-// It replaces the header and the URL of r.
-func (e *Extra) WithholdCredentials(r *http.Request, authenticated bool) {
+// user is the ID of the authenticated user, or "". It replaces the header and the URL of r.
+func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	service := cmp.Or(StateOf(r).Extra().target, e.RouteService) // the detached request of a cache has no target
 	r.Header = r.Header.Clone()
 	e.withholdCookies(r.Header, service)
 	var headers, params []string
 	if service.Credential != nil {
 		headers, params = slices.Concat(keyHeaders, e.Credentials.Headers), e.Credentials.Params
-	} else if authenticated && strings.Contains(r.Header.Get("Authorization"), " eyJ") { // a JWT for the gateway
+	} else if loggedIn(r, user) {
 		headers = []string{"Authorization"}
 	}
 	for _, name := range headers {
@@ -44,6 +44,14 @@ func (e *Extra) WithholdCredentials(r *http.Request, authenticated bool) {
 			return slices.Contains(params, name)
 		}), "&")
 	}
+}
+
+// loggedIn reports whether Authorization has a JWT or a password for the gateway.
+func loggedIn(r *http.Request, user string) bool {
+	if name, _, basic := r.BasicAuth(); basic {
+		return user != "" && name == user
+	}
+	return (user != "" || StateOf(r).verified != 0) && strings.Contains(r.Header.Get("Authorization"), " eyJ")
 }
 
 // withholdCookies removes the client's cookies, except that of the service's load balancer.

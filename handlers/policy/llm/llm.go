@@ -86,7 +86,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	}
 	defer func() { extra.Admitted = nil }()
 	r = gateway.Observe(r, func(_ gateway.Copier, out *http.Request) func() {
-		extra.WithholdCredentials(out, policy.User(out) != "" || request.StateOf(out).Identity() != 0)
+		extra.WithholdCredentials(out, policy.User(out))
 		return func() {}
 	})
 	if c != nil {
@@ -112,7 +112,7 @@ func (l *LLM) checkStored(kind llmapi.Kind) error {
 	if kind != llmapi.Stored || l.AllowStored != nil && *l.AllowStored {
 		return nil
 	}
-	return policy.Reject(http.StatusForbidden, "Stored completions and responses are shared by all clients of this gateway. Access to them needs its option allow_stored.")
+	return policy.Reject(http.StatusForbidden, "Stored completions, responses and models are shared by all clients of this gateway. Access to them needs its option allow_stored.")
 }
 
 // kindOf classifies a request by its path, and by the paths that its route and service turn that into.
