@@ -33,6 +33,7 @@ var checks = []func(*checker){
 	(*checker).draftChanges,
 	(*checker).checkDenials, // needs the programs
 	(*checker).detourWarnings,
+	(*checker).llmWarnings,
 	(*checker).exposureWarnings, // skips a change that has errors
 	(*checker).hostWarnings,
 	(*checker).closingWarnings,

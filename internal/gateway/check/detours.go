@@ -11,7 +11,6 @@ import (
 // detourWarnings reports the guards and token limits of a service that requests skip, because a step such as llm or mirror
 // names the service. It covers the changed resources, and the stored routes that name a service whose steps change.
 func (c *checker) detourWarnings() {
-	c.llmWarnings()
 	for _, run := range c.runs {
 		for _, ref := range resource.ServiceUses(run.of) {
 			c.detourWarning(run.of.Key(), run.steps, ref)
