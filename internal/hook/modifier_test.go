@@ -72,6 +72,7 @@ func TestRequestModifier(t *testing.T) {
 		"host":                   {code: `q.host = "up.example:81"`, want: echoed{Host: "up.example:81"}},
 		"query, untouched":       {code: `q.query.get("q")`, want: echoed{URI: "/t/a%2Fb?q=1&bad=%zz&q=2"}},
 		"query, set":             {code: `q.query.set("q", "ä&"); q.query.add("n", 5)`, want: echoed{URI: "/t/a%2Fb?q=%C3%A4%26&bad=%zz&n=5"}},
+		"query, malformed":       {code: `q.query.del("bad")`, want: echoed{URI: "/t/a%2Fb?q=1&q=2"}},
 		"query, a property":      {code: `q.query.x = ["1","2"]; delete q.query.q`, want: echoed{URI: "/t/a%2Fb?bad=%zz&x=1&x=2"}},
 		"query, replaced":        {code: `q.query = "?a=1&b"`, want: echoed{URI: "/t/a%2Fb?a=1&b"}},
 		"query, an object":       {code: `q.query = {a: 1, b: ["x", "y"]}`, want: echoed{URI: "/t/a%2Fb?a=1&b=x&b=y"}},

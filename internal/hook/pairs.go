@@ -17,7 +17,7 @@ type pairs struct {
 type pair struct {
 	name, value string
 	raw         string
-	bad         bool // raw does not parse: it is passed on, but not shown
+	bad         bool // raw does not parse: it is not shown, and is passed on unless its name is set or deleted
 }
 
 func parsePairs(query string) []pair {
@@ -67,11 +67,11 @@ func (p *pairs) names() []string {
 
 // set replaces the values of name, at the position of its first occurrence.
 func (p *pairs) set(name string, values ...string) {
-	at := slices.IndexFunc(p.list, func(q pair) bool { return q.name == name && !q.bad })
+	at := slices.IndexFunc(p.list, func(q pair) bool { return q.name == name })
 	if at < 0 {
 		at = len(p.list)
 	}
-	p.list = slices.DeleteFunc(p.list, func(q pair) bool { return q.name == name && !q.bad })
+	p.list = slices.DeleteFunc(p.list, func(q pair) bool { return q.name == name })
 	added := make([]pair, len(values))
 	for i, v := range values {
 		added[i] = pair{name: name, value: v}
@@ -87,7 +87,7 @@ func (p *pairs) add(name, value string) {
 
 func (p *pairs) delete(name string) {
 	n := len(p.list)
-	p.list = slices.DeleteFunc(p.list, func(q pair) bool { return q.name == name && !q.bad })
+	p.list = slices.DeleteFunc(p.list, func(q pair) bool { return q.name == name })
 	if len(p.list) != n {
 		p.changed()
 	}
