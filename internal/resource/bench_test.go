@@ -21,7 +21,7 @@ func BenchmarkCheck(b *testing.B) {
 	b.Run("compile", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := compileSchema(c.Schema, false); err != nil {
+			if _, err := compileSchema(c.Schema, false, false); err != nil {
 				b.Fatal(err)
 			}
 		}

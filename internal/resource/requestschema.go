@@ -17,10 +17,10 @@ const (
 	maxBacktracking = 4 << 20
 )
 
-// ecmaSchemas is like schemas, for those with ECMAScript patterns.
+// requestSchemas and ecmaSchemas are like schemas, for requests. The second has those with ECMAScript patterns.
 //
-//nolint:gochecknoglobals // what it holds follows from its keys alone
-var ecmaSchemas = memo{ecma: true}
+//nolint:gochecknoglobals // what they hold follows from their keys alone
+var requestSchemas, ecmaSchemas = memo{request: true}, memo{request: true, ecma: true}
 
 // RequestSchema is a JSON Schema for a part of a request. It is safe for concurrent use.
 type RequestSchema struct {
@@ -31,7 +31,7 @@ type RequestSchema struct {
 // NewRequestSchema compiles a schema. Its patterns have the syntax of ECMAScript if ecma is set, and else that of RE2.
 // Errors are joined *FieldError values whose fields begin with "schema".
 func NewRequestSchema(raw json.RawMessage, ecma bool) (*RequestSchema, error) {
-	r := &RequestSchema{raw: raw, memo: &schemas}
+	r := &RequestSchema{raw: raw, memo: &requestSchemas}
 	if ecma {
 		r.memo = &ecmaSchemas
 	}

@@ -67,10 +67,11 @@ type schema struct {
 // memo keeps compiled schemas that nobody uses at the moment, by their JSON. There may be several
 // of one text: as many as there were checks at the same time.
 type memo struct {
-	mu   sync.Mutex
-	idle map[string][]*schema
-	size int  // of the JSON of all of them
-	ecma bool // their patterns are those of ECMAScript
+	mu      sync.Mutex
+	idle    map[string][]*schema
+	size    int  // of the JSON of all of them
+	request bool // they are for requests, not documents
+	ecma    bool // their patterns are those of ECMAScript
 }
 
 // schemas saves compiling a schema for each document.
@@ -83,7 +84,7 @@ func (m *memo) take(raw json.RawMessage) (*schema, error) {
 	if s := m.find(raw); s != nil {
 		return s, nil
 	}
-	return compileSchema(raw, m.ecma)
+	return compileSchema(raw, m.request, m.ecma)
 }
 
 func (m *memo) find(raw json.RawMessage) *schema {
@@ -113,7 +114,7 @@ func (m *memo) put(raw json.RawMessage, s *schema) {
 
 // compileSchema compiles a schema. With ecma, patterns have the syntax of ECMAScript. Errors are joined *FieldError
 // values that say where it is wrong.
-func compileSchema(raw json.RawMessage, ecma bool) (s *schema, err error) {
+func compileSchema(raw json.RawMessage, request, ecma bool) (s *schema, err error) {
 	defer func() {
 		// The library gets strangers' bytes, and may be called on a goroutine of a script.
 		r := recover()
@@ -146,7 +147,7 @@ func compileSchema(raw json.RawMessage, ecma bool) (s *schema, err error) {
 	c.RegisterVocabulary(&jsonschema.Vocabulary{
 		URL: "dgate:///steps",
 		Compile: func(c *jsonschema.CompilerContext, obj map[string]any) (jsonschema.SchemaExt, error) {
-			tightenFormat(c.Enqueue(nil), ecma)
+			tightenFormat(c.Enqueue(nil), request)
 			return newApplied(c, obj, s.budget), nil
 		},
 	})
@@ -161,8 +162,8 @@ func compileSchema(raw json.RawMessage, ecma bool) (s *schema, err error) {
 }
 
 // tightenFormat rejects values that the library's formats accept by mistake: an email address without a local part, signs
-// in an IPv4 address, and spaces in a URI. Stored documents may well have the last, so only OpenAPI schemas reject them.
-func tightenFormat(s *jsonschema.Schema, openAPI bool) {
+// in an IPv4 address, and characters that a URI must encode. Stored documents may have the last, so only requests are checked.
+func tightenFormat(s *jsonschema.Schema, request bool) {
 	format := s.Format
 	if format == nil {
 		return
@@ -173,8 +174,12 @@ func tightenFormat(s *jsonschema.Schema, openAPI bool) {
 		invalid = func(text string) bool { return strings.HasPrefix(text, "@") }
 	case format.Name == "ipv4":
 		invalid = func(text string) bool { return strings.ContainsAny(text, "+-") }
-	case openAPI && slices.Contains([]string{"uri", "uri-reference", "iri", "iri-reference"}, format.Name):
-		invalid = func(text string) bool { return strings.Contains(text, " ") }
+	case request && slices.Contains([]string{"uri", "uri-reference", "iri", "iri-reference"}, format.Name):
+		invalid = func(text string) bool {
+			return strings.ContainsFunc(text, func(c rune) bool {
+				return c <= ' ' || strings.ContainsRune("\"<>\\^`{|}\x7f", c) || c > 0x7f && format.Name[0] == 'u'
+			})
+		}
 	default:
 		return
 	}

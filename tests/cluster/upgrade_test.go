@@ -35,6 +35,7 @@ var leveledFeatures = []feature{
 	{state.LevelDeny, "/api/v1/namespace/denying", `{"denyByDefault": true}`, `"denyByDefault":true`},
 	{state.LevelDeny, "/api/v1/namespace/declared", `{"use": [{"caddy": "error 403", "guard": true}]}`, `"guard":true`},
 	{state.LevelDeny, "/api/v1/route/default/public", `{"paths": ["/public"], "public": true}`, `"public":true`},
+	{state.LevelDeny, "/api/v1/namespace/reserved", `{"use": [{"validate": {"query": {"properties": {"a": {}}}, "styles": {"query.a": {"allow_reserved": true}}}}]}`, `"allow_reserved":true`},
 	{state.LevelDeny, "/api/v1/route/default/count", `{"paths": ["/count"], "when": "path_regexp('t{1}')"}`, `t{1}`},
 	{state.LevelDeny, "/api/v1/service/default/literal", `{"urls": ["http://192.0.2.1"], "literalPaths": true}`, `"literalPaths":true`},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},

@@ -27,7 +27,7 @@ func isForm(media string) bool { return media == urlEncoded || media == multipar
 
 // checkEncoded checks a query or a URL-encoded form.
 func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation) {
-	fields, err := url.ParseQuery(encoded)
+	fields, err := url.ParseQuery(s.escapeReserved(encoded))
 	if err != nil {
 		violations = append(violations, violation{s.part, "must be a valid " + noun})
 	}
@@ -35,6 +35,30 @@ func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation)
 		violations = append(violations, violation{s.part, "must be valid UTF-8"})
 	}
 	return append(violations, s.checkFields(fields)...)
+}
+
+// escapeReserved encodes the semicolons in the fields with allow_reserved. Some upstreams split there, so one that is
+// followed by a declared field stays invalid.
+func (s *partSchema) escapeReserved(encoded string) string {
+	if !strings.Contains(encoded, ";") {
+		return encoded
+	}
+	nameOf := func(pair string) string {
+		name, _, _ := strings.Cut(pair, "=")
+		if name, _ = url.QueryUnescape(name); s.properties[name] == nil {
+			name, _, _ = strings.Cut(name, "[") // a member of a deepObject
+		}
+		return name
+	}
+	pairs := strings.Split(encoded, "&")
+	for i, pair := range pairs {
+		parts := strings.Split(pair, ";")
+		if s.styles[nameOf(parts[0])].AllowReserved && strings.Contains(parts[0], "=") &&
+			!slices.ContainsFunc(parts[1:], func(part string) bool { return strings.Contains(part, "=") && s.properties[nameOf(part)] != nil }) {
+			pairs[i] = strings.Join(parts, "%3B")
+		}
+	}
+	return strings.Join(pairs, "&")
 }
 
 // checkMultipart checks a multipart form. The schema, not the client, decides which fields are files: their value is

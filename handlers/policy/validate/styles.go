@@ -20,6 +20,9 @@ type serialization struct {
 
 	// Accept an empty value, whatever the schema says. Default: false.
 	AllowEmpty bool `json:"allow_empty,omitempty"`
+
+	// Accept a semicolon that is not percent-encoded in the value of a query or form. Default: false.
+	AllowReserved bool `json:"allow_reserved,omitempty"`
 }
 
 // stylesOf has the styles of each part, the default first.
@@ -45,7 +48,7 @@ func (v *Validate) provisionStyles() error {
 	for _, field := range slices.Sorted(maps.Keys(v.Styles)) {
 		option, style := resource.MemberField("styles", field), serialization{}
 		if resource.StrictJSON(v.Styles[field], &style) != nil {
-			errs = append(errs, errors.New(option+" must be an object with style (a string), explode and allow_empty (true or false), or some of them"))
+			errs = append(errs, errors.New(option+" must be an object with style (a string), explode, allow_empty and allow_reserved (true or false), or some of them"))
 			continue
 		}
 		part, name, _ := strings.Cut(field, ".")

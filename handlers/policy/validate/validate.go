@@ -46,7 +46,7 @@ type Validate struct {
 	Path json.RawMessage `json:"path,omitempty"`
 
 	// How lists and objects are serialized, by field, such as `{"query.ids": {"explode": false}}`. Each has `style` and
-	// `explode` as in OpenAPI, and `allow_empty`. Default: a list repeats its name.
+	// `explode` as in OpenAPI, `allow_empty` and `allow_reserved`. Default: a list repeats its name.
 	Styles map[string]json.RawMessage `json:"styles,omitempty"`
 
 	// Read the schemas as OpenAPI does: with `nullable`, `readOnly`, `discriminator` and ECMAScript patterns. DELETE
@@ -73,6 +73,12 @@ func (v *Validate) UnmarshalJSON(data []byte) error {
 	_ = json.Unmarshal(data, &given) // it is an object
 	if len(given.Content)+len(given.Cookies)+len(given.Path)+len(given.Styles)+len(given.OpenAPI) > 0 {
 		v.level = state.LevelRoutes
+	}
+	for _, style := range v.Styles {
+		var members map[string]json.RawMessage
+		if json.Unmarshal(style, &members) == nil && members["allow_reserved"] != nil {
+			v.level = state.LevelDeny
+		}
 	}
 	return nil
 }

@@ -85,6 +85,12 @@ func TestQuery(t *testing.T) {
 			"a=1&b=true&c=1&c=2": "", "a=x": "query.a must be an integer", "b=1": "query.b must be", "c=3": "query.c[0] must be one of",
 		},
 		`query: {additionalProperties: {type: integer}, properties: {s: {}}}`: {"a=1&s=x": "", "a=x": "query.a must be an integer"},
+		`{query: {properties: {f: {maxLength: 9}, n: {type: integer}, s: {}}}, styles: {query.f: {allow_reserved: true}}}`: {
+			"f=a==1;b=2&n=1": "", "f=a;123456789": "query.f must", "s=a;b": "must be a valid query", "f=a;n=x": "must be a valid query", "f;a=1": "must be a valid query",
+		},
+		`query: {properties: {u: {format: uri}, i: {format: iri}}}`: {
+			"u=http://a/b%2520c&i=http://a/%C3%A4": "", "u=http://a/b+c": "query.u must", "u=http://a/%3Cb": "query.u must", "u=http://a/%C3%A4": "query.u must",
+		},
 		// Alternatives get a second reading as strings, each field on its own. A list of types does not.
 		`query: {$defs: {n: {anyOf: [{type: integer, maximum: 9}, {type: string, pattern: "^5"}]}}, properties: {a: {$ref: "#/$defs/n"}, b: {$ref: "#/$defs/n"}, c: {type: [integer, string], maximum: 9}}}`: {
 			"a=1&b=50": "", "a=60": "query.a must match", "c=50": "query.c must be at most 9",
@@ -312,6 +318,7 @@ func TestTraits(t *testing.T) {
 	for option, want := range map[string]int{
 		"max_body: 1": 0, "openapi: false": state.LevelRoutes, "styles: {}": state.LevelRoutes, "content: null": state.LevelRoutes,
 		"path: {}": state.LevelRoutes, "cookies: {}": state.LevelRoutes,
+		"query: {properties: {a: {}}}, styles: {query.a: {allow_reserved: false}}": state.LevelDeny,
 	} {
 		_, traits, err := load("{body: {}, " + option + "}")
 		if err != nil || traits.Level != want || traits.CacheSafe == (option == "cookies: {}") {
