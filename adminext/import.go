@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
 	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
+	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -32,6 +33,8 @@ type upload struct {
 	// Upstream replaces the server of an OpenAPI document. Security enforces its security schemes.
 	Upstream string `json:"upstream"`
 	Security bool   `json:"security"`
+
+	target resource.Namespace // zero if it does not exist
 }
 
 // converted is the content of an upload.
@@ -93,6 +96,16 @@ func (c *call) readUpload() (file upload, warnings []string, err error) {
 	if err := c.rights.in(file.Namespace); err != nil {
 		return file, nil, err
 	}
+	err = c.db.View(func(r *state.Reader) error {
+		record, found, err := r.Get(resource.Key{Kind: "namespace", Name: file.Namespace})
+		if !found {
+			return err
+		}
+		return json.Unmarshal(record.Data, &file.target)
+	})
+	if err != nil {
+		return file, nil, err
+	}
 	warnings, err = c.checkUnknown(data, file)
 	return file, warnings, err
 }
@@ -122,6 +135,11 @@ func (u upload) convert() (found converted, err error) {
 		return found, resource.Errorf(resource.BadRequest, "%s has no resources", u.Name)
 	case len(found.objects) > state.MaxOps:
 		return found, resource.Errorf(resource.TooLarge, "%s has more than %d resources%s", u.Name, state.MaxOps, uploadHint)
+	case found.format != "resources": // uploads of one name are not versions of one file
+		owner := reimport.New(found.format, "upload/"+found.objects[len(found.objects)-1].Key().Name, nil, nil)
+		for _, obj := range found.objects {
+			owner.Mark(obj)
+		}
 	}
 	return found, nil
 }
@@ -146,12 +164,21 @@ func (u upload) fromOpenAPI(document json.RawMessage) (converted, error) {
 	if err != nil {
 		return converted{}, fmt.Errorf("%s: %w", u.Name, err)
 	}
-	found := converted{format: "openapi", objects: []resource.Object{api.Service}}
+	found := converted{format: "openapi"}
 	if u.Upstream != "" {
 		api.Service.URLs = []string{u.Upstream}
 	}
-	if api.Service.URLs == nil {
-		return found, resource.Invalid("upstream", "", "is required, because the document specifies no server host")
+	for _, service := range api.Services() {
+		if service.URLs == nil {
+			return found, resource.Invalid("upstream", "", "is required, because the document specifies no server host")
+		}
+		if u.Upstream != "" {
+			service.URLs = api.Service.URLs
+		}
+		found.objects = append(found.objects, service)
+	}
+	if api.Merge(nil, nil); u.target.DenyByDefault {
+		api.DenyByDefault(func(string) bool { return openapi.HasGuard(&u.target) })
 	}
 	for _, route := range api.Routes {
 		found.objects = append(found.objects, route)
@@ -164,8 +191,8 @@ func (u upload) fromOpenAPI(document json.RawMessage) (converted, error) {
 
 func (u upload) fromKong() (converted, error) {
 	unset := false
-	result, err := kong.Convert(u.Content, kong.Options{
-		File: u.Name, Namespace: u.Namespace, MaxPasswords: maxUploadPasswords,
+	result, err := kong.Convert([]kong.File{{Name: u.Name, Content: u.Content}}, kong.Options{
+		DenyByDefault: u.target.DenyByDefault, Namespace: u.Namespace, MaxPasswords: maxUploadPasswords,
 		Getenv: func(string) string { unset = true; return "" },
 	})
 	if err != nil && unset {

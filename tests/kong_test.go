@@ -32,7 +32,18 @@ consumers:
     basicauth_credentials: [{ username: bob, password: two }]
     jwt_secrets: [{ key: ada, secret: ` + kongSecret + `bob }]
   - username: guest
+  - username: eve$1@example.com
+    custom_id: "7"
+    keyauth_credentials: [{ key: Bearer eve-key-0123456789 }]
+    jwt_secrets: [{ key: eve, secret: ` + kongSecret + `eve }]
+upstreams: [{ name: pool, host_header: inner.example, targets: [{ target: "ADDRESS" }] }]
 services:
+  - name: pooled
+    host: pool
+    plugins: [{ name: rate-limiting, config: { hour: 2 } }]
+    routes:
+      - { name: bearer, paths: [/bearer], plugins: [{ name: key-auth, config: { key_names: [Authorization] } }] }
+      - { name: token, paths: [/token], preserve_host: true, strip_path: false, plugins: [{ name: jwt }] }
   - name: up
     url: UP
     routes:
@@ -60,6 +71,13 @@ services:
       - { name: id, paths: [/id], plugins: [{ name: correlation-id, config: { header_name: X-Id, echo_downstream: true } }] }
       - { name: cors, paths: [/cors], plugins: [{ name: key-auth }, { name: cors, config: { origins: ['https://.*\.example\.com'] } }] }
       - { name: cache, paths: [/cache], plugins: [{ name: proxy-cache, config: { strategy: memory } }] }
+      - { name: images, paths: [/images], plugins: [{ name: proxy-cache, config: { content_type: [image/*] } }] }
+      - name: own
+        paths: [/own]
+        plugins:
+          - { name: basic-auth, config: { hide_credentials: true, realm: My shop } }
+          - { name: acl, config: { allow: [staff] } }
+          - { name: proxy-cache, config: { content_type: ["*/*"] } }
       - { name: unknown, paths: [/unknown], plugins: [{ name: cors }, { name: opa }] }
       - name: fixed
         paths: [/fixed]
@@ -122,14 +140,24 @@ func kongToken(issuer, secret string) string {
 
 // TestImportKong sends requests through the steps that each plugin becomes.
 func TestImportKong(t *testing.T) {
+	for _, deny := range []string{"false", "true"} {
+		t.Run("denyByDefault="+deny, func(t *testing.T) { testImportKong(t, deny == "true") })
+	}
+}
+
+func testImportKong(t *testing.T, deny bool) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
-	text := strings.Replace(kongConfig, "UP", up.URL, 1)
-	if code, out := g.importKong(text); code != 2 || strings.Count(out, "not converted: ") != 1 || strings.Contains(out, kongSecret) {
+	g.cli("namespace", "create", "default", fmt.Sprint("denyByDefault=", deny))
+	text := strings.NewReplacer("UP", up.URL, "ADDRESS", strings.TrimPrefix(up.URL, "http://")).Replace(kongConfig)
+	if code, out := g.importKong(text); code != 2 || strings.Count(out, "not converted: ") != 2 || strings.Contains(out, kongSecret) {
 		t.Fatalf("exit code %d\n%s", code, out)
 	}
 	if _, out := g.importKong(text); !strings.Contains(out, "nothing to change") {
 		t.Errorf("the second import:\n%s", out)
+	}
+	if out := g.cli("audit"); strings.Contains(out, "public: true") != deny {
+		t.Errorf("audit:\n%s", out)
 	}
 	basic := func(login string) string {
 		return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(login))
@@ -182,7 +210,23 @@ func TestImportKong(t *testing.T) {
 		{"OPTIONS /cors", "Origin: https://a.example.com|Access-Control-Request-Method: PUT", 204, "<Access-Control-Allow-Origin=https://a.example.com"},
 		{"GET /cors", "Origin: https://example.org", 401, "<Access-Control-Allow-Origin="},
 		{"GET /cache", "X-N: 1", 200, "X-N=1"},
-		{"GET /cache", "X-N: 2", 200, "X-N=1"},
+		{"GET /cache", "X-N: 2", 200, "X-N=1|<Cdn-Cache-Control="},
+		{"GET /cache?status=203", "X-N: 1", 203, "X-N=1"},
+		{"GET /cache?status=203", "X-N: 2", 203, "X-N=2"},
+		{"GET /cache?header=Cache-Control:private", "X-N: 1", 200, "X-N=1"},
+		{"GET /cache?header=Cache-Control:private", "X-N: 2", 200, "X-N=2"},
+		{"GET /images?header=Cache-Control:max-age=99", "X-N: 1", 200, "X-N=1"},
+		{"GET /images?header=Cache-Control:max-age=99", "X-N: 2", 200, "X-N=2|<Cache-Control=max-age=99"},
+		{"GET /own", "", 401, `<Www-Authenticate=Basic realm="My shop"`},
+		{"GET /own", basic("ada@example.com:one"), 200, user + "=ada|X-Consumer-Custom-Id="},
+		{"GET /own", basic("bob:two"), 200, user + "=bob|X-Consumer-Groups=staff, on leave"},
+		{"GET /bearer", "Authorization: Bearer eve-key-0123456789", 200, user + "=eve$1@example.com|X-Consumer-Custom-Id=7|host=inner.example"},
+		{
+			"GET /token/a%20b?c", kongToken("eve", kongSecret+"eve") + "|Host: shop.example|X-Real-Ip: 192.0.2.1|X-Forwarded-Prefix: /x", 200,
+			user + "=eve$1@example.com|host=shop.example|X-Real-Ip=127.0.0.1|X-Forwarded-Prefix=|X-Forwarded-Path=/token/a%20b",
+		},
+		{"GET /token", kongToken("eve", kongSecret+"eve"), 429, ""},
+		{"GET /lua?a=1;2&a=3%", "", 200, "query=b=1%3B2&b=3%25"},
 		{"GET /unknown", adaKey, 501, ""},
 		{
 			"GET /fixed?header=X-Gone:1&header=X-Again:1&header=X-Replace:1&header=X-Keep:1&header=X-More:1", "X-Gone: 1|X-Replace: 1|X-Keep: 1|X-More: 1", 200,

@@ -20,7 +20,7 @@ var layers = [][]string{
 	{"internal/change/rehearsal", "internal/gateway/traffic"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt", "internal/gateway/telemetry"},
 	{"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain", "internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest", "internal/importer/openapi", "internal/state"},
-	{"internal/backup", "internal/js/host", "internal/importer/kong", "internal/change", "internal/keyring"},
+	{"internal/backup", "internal/js/host", "internal/importer/kong", "internal/importer/reimport", "internal/change", "internal/keyring"},
 	{"internal/gateway/router", "internal/gateway/upstream"},
 	{"internal/hook", "internal/cli/adminclient", "internal/change/history", "internal/moduledata"},
 	{"internal/gateway/script"},

@@ -415,7 +415,7 @@ declare namespace DGate {
 			cookies?: unknown;
 			/** Schema of the route's path parameters, an object. Their values have types as in the query. Not for sites. */
 			path?: unknown;
-			/** How lists and objects are serialized, by field, such as `{"query.ids": {"explode": false}}`. Each has `style` and `explode` as in OpenAPI, and `allow_empty`. Default: a list repeats its name. */
+			/** How lists and objects are serialized, by field, such as `{"query.ids": {"explode": false}}`. Each has `style` and `explode` as in OpenAPI, `allow_empty` and `allow_reserved`. Default: a list repeats its name. */
 			styles?: Record<string, unknown>;
 			/** Read the schemas as OpenAPI does: with `nullable`, `readOnly`, `discriminator` and ECMAScript patterns. DELETE requests then need a body, too. Default: false. */
 			openapi?: boolean;

@@ -23,13 +23,15 @@ local files, but not to the network. Routes proxy to --service, or to a service
 created from the first server, whose path prefixes the route paths. If a route
 already exists for a method and path, only its first validate step is updated.
 --security turns security schemes into key-auth, jwt and auth steps.
+--preflight passes CORS preflight requests to an API that handles them itself.
 
 --from reads the resources of a running original DGate (v0.11) without changing
 them: all namespaces, unless -n is given.
 
 The command shows a plan (+ create, ~ change) and asks for confirmation if run in
 a terminal. It stores resources in one transaction, then documents in batches.
-Nothing is deleted, so an import can be repeated.
+An import can be repeated. It lists the resources that an earlier import of the
+same files made and that they no longer have; --prune deletes them.
 
 Resources that are invalid here or that the original does not expose (secret
 values, documents in private collections) are skipped and listed with the reason.
@@ -48,9 +50,10 @@ type importer struct {
 	service string
 	yes     bool
 	dryRun  bool
+	prune   bool
 
-	security         bool // of an OpenAPI document
-	issuer, audience string
+	security, preflight bool // of an OpenAPI document
+	issuer, audience    string
 
 	left []original.Unread // what is not imported
 }
@@ -58,13 +61,13 @@ type importer struct {
 func (s *session) importCommand() *cobra.Command {
 	im := &importer{session: s}
 	cmd := &cobra.Command{
-		Use: "import [<file>]", Short: "Import an OpenAPI document, a Kong file or an original DGate", GroupID: groupFiles,
+		Use: "import [<file>…]", Short: "Import an OpenAPI document, a Kong file or an original DGate", GroupID: groupFiles,
 		Long: importHelp + kongHelp,
 		Example: "  " + s.program.Name + " import openapi.yaml\n" +
 			"  " + s.program.Name + " import kong.yml --dir ./dgate\n" +
 			"  " + s.program.Name + " import --from http://10.0.0.1:9080 --dry-run\n" +
 			"  " + s.program.Name + " import --from http://10.0.0.1:9080 --from-auth admin --dir ./dgate",
-		Args: cobra.MaximumNArgs(1),
+		Args: cobra.ArbitraryArgs,
 		RunE: im.run,
 	}
 	s.strictFlag(cmd)
@@ -77,6 +80,8 @@ func (s *session) importCommand() *cobra.Command {
 	set.BoolVar(&im.security, "security", false, "turn the security schemes of an OpenAPI document into authentication steps")
 	set.StringVar(&im.issuer, "issuer", "", "`URL` of the issuer of bearer tokens, for --security")
 	set.StringVar(&im.audience, "audience", "", "`audience` that bearer tokens must have, for --security")
+	set.BoolVar(&im.preflight, "preflight", false, "add routes that pass CORS preflight requests to the API of an OpenAPI document")
+	set.BoolVar(&im.prune, "prune", false, "delete the resources of an earlier import that the files no longer have")
 	set.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")
 	set.BoolVar(&im.dryRun, "dry-run", false, "show the plan without storing anything")
 	return cmd
@@ -86,8 +91,10 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) > 0 && im.from != "":
 		return errors.New("input error: import takes a file or --from, not both")
+	case im.prune && (len(args) == 0 || im.dir != ""):
+		return errors.New("input error: --prune needs a file, and cannot be combined with --dir")
 	case len(args) > 0:
-		return im.file(cmd, args[0])
+		return im.files(cmd, args)
 	case im.from == "":
 		return errors.New("input error: no server to import from; specify it with --from <url>")
 	case im.session.flags.namespace == everywhere:

@@ -3,14 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,53 +17,90 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
+	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 const kongHelp = `
 
-Given a declarative configuration of Kong (a file with _format_version 1.1 to 3.0,
-YAML or JSON), its services, routes, consumers and plugins are imported into the
-namespace selected by -n, which is created if needed. $NAME, ${NAME} and decK's
-${{ env "DECK_NAME" }} are read from the environment. Whatever is not converted is
-listed with its line. If it may be a guard, its routes respond 501 until you
-replace their first step.`
+Given a declarative configuration of Kong (_format_version 1.1 to 3.0, YAML or
+JSON) in one or more files and directories, its services, routes, consumers and
+plugins are imported into the namespace selected by -n, which is created if needed.
+$NAME, ${NAME} and decK's ${{ env "DECK_NAME" }} are read from the environment.
+Whatever is not converted is listed with its line. If it may be a guard, its routes
+respond 501 until you replace their first step.`
 
-// file imports a Kong configuration or an OpenAPI document.
-func (im *importer) file(cmd *cobra.Command, name string) error {
-	text, err := im.session.readFile(name, manifest.MaxFile)
+// files imports a Kong configuration or an OpenAPI document.
+func (im *importer) files(cmd *cobra.Command, args []string) error {
+	names, err := filesIn(args)
 	if err != nil {
 		return err
 	}
-	if kong.Detect(text) {
-		return im.kong(cmd, name, text)
+	files, size := make([]kong.File, len(names)), 0
+	for i, name := range names {
+		text, err := im.session.readFile(name, manifest.MaxFile)
+		if err != nil {
+			return err
+		}
+		if files[i], size = (kong.File{Name: name, Content: text}), size+len(text); size > maxReferenced {
+			return fmt.Errorf("the files exceed %d bytes", maxReferenced)
+		}
 	}
-	im.session.readAhead = map[string][]byte{name: text}
-	return im.openAPI(cmd, name)
+	switch {
+	case slices.ContainsFunc(files, func(f kong.File) bool { return kong.Detect(f.Content) }):
+		return im.kong(cmd, args[0], files)
+	case len(files) > 1:
+		return errors.New("input error: none of the files has Kong's _format_version; import OpenAPI documents one at a time")
+	}
+	im.session.readAhead = map[string][]byte{names[0]: files[0].Content}
+	return im.openAPI(cmd, names[0])
 }
 
-func (im *importer) kong(cmd *cobra.Command, file string, text []byte) error {
+// filesIn replaces each directory by the YAML and JSON files below it, as decK does.
+func filesIn(args []string) (names []string, _ error) {
+	for _, arg := range args {
+		if info, err := os.Stat(arg); arg == "-" || err != nil || !info.IsDir() {
+			names = append(names, arg)
+			continue
+		}
+		before := len(names)
+		err := filepath.WalkDir(arg+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error { // arg may be a link
+			if err == nil && !entry.IsDir() && slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name))) {
+				names = append(names, name)
+			}
+			return err
+		})
+		if err != nil || len(names) == before {
+			return nil, cmp.Or(err, fmt.Errorf("%s has no .yaml, .yml or .json files", arg))
+		}
+	}
+	return names, nil
+}
+
+func (im *importer) kong(cmd *cobra.Command, source string, files []kong.File) error {
 	s := im.session
 	switch {
 	case s.flags.namespace == everywhere:
 		return errEverywhere
 	case im.service != "":
 		return errors.New("--service is only for OpenAPI documents; a Kong file has its own services")
+	case im.preflight:
+		return errors.New("--preflight is only for OpenAPI documents; the routes of a Kong file have their own methods")
 	}
 	if err := s.checkOutput(nil); err != nil {
 		return err
 	}
-	options := kong.Options{File: file, Namespace: cmp.Or(s.flags.namespace, resource.DefaultNamespace), Getenv: s.program.Getenv}
+	options := kong.Options{Namespace: cmp.Or(s.flags.namespace, resource.DefaultNamespace), Getenv: s.program.Getenv}
 	if err := newNamespace(options.Namespace).Validate(); err != nil {
 		return fmt.Errorf("namespace: %w", err)
 	}
 	var result *kong.Result
 	var err error
 	if im.dir != "" {
-		result, err = im.writeKong(text, options)
+		result, err = im.writeKong(files, options)
 	} else {
-		result, err = im.storeKong(cmd, text, options)
+		result, err = im.storeKong(cmd, source, files, options)
 	}
 	if err != nil || result.Incomplete() == 0 {
 		return err
@@ -73,13 +109,9 @@ func (im *importer) kong(cmd *cobra.Command, file string, text []byte) error {
 	return exitError{code: exitIncomplete}
 }
 
-func newNamespace(name string) *resource.Namespace {
-	return &resource.Namespace{Name: name, StrictPaths: true, Errors: resource.ErrorsJSON}
-}
-
 // convertKong converts a file and prints its findings. Those that differ only in their line share a warning.
-func (im *importer) convertKong(text []byte, options kong.Options) (*kong.Result, error) {
-	result, err := kong.Convert(text, options)
+func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.Result, error) {
+	result, err := kong.Convert(files, options)
 	if err != nil {
 		lines := strings.Split(err.Error(), "\n")
 		for i := range lines {
@@ -88,13 +120,13 @@ func (im *importer) convertKong(text []byte, options kong.Options) (*kong.Result
 		return nil, errors.New(strings.Join(lines, "\n"))
 	}
 	const shown = 10
-	lines := map[string][]string{}
+	lines, group := map[string][]string{}, func(f *kong.Finding) string { return f.File + ": " + f.String() }
 	for _, f := range result.Findings {
-		lines[f.String()] = append(lines[f.String()], fmt.Sprint(f.Line))
+		lines[group(f)] = append(lines[group(f)], fmt.Sprint(f.Line))
 	}
-	eachGroup(result.Findings, (*kong.Finding).String, func(f *kong.Finding, _ string) {
-		warning := fmt.Sprintf("%s:%d: %s", options.File, f.Line, f)
-		if others := lines[f.String()][1:]; len(others) > 0 {
+	eachGroup(result.Findings, group, func(f *kong.Finding, _ string) {
+		warning := fmt.Sprintf("%s:%d: %s", f.File, f.Line, f)
+		if others := lines[group(f)][1:]; len(others) > 0 {
 			warning += " (also at " + strings.Join(others[:min(len(others), shown)], ", ")
 			if len(others) > shown {
 				warning += fmt.Sprintf(" and %d more", len(others)-shown)
@@ -107,123 +139,98 @@ func (im *importer) convertKong(text []byte, options kong.Options) (*kong.Result
 }
 
 // storeKong stores all resources or none: if a guarded route were skipped, a wider one would get its requests.
-func (im *importer) storeKong(cmd *cobra.Command, text []byte, options kong.Options) (*kong.Result, error) {
+func (im *importer) storeKong(cmd *cobra.Command, source string, files []kong.File, options kong.Options) (*kong.Result, error) {
 	client, err := im.session.client(cmd.Flags().Changed)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	existing, routes, err := readKongTarget(cmd.Context(), client, &options)
+	target, err := readTarget(cmd.Context(), client, options.Namespace, reimport.Kinds...)
 	if err != nil {
 		return nil, err
 	}
-	result, err := im.convertKong(text, options)
+	options.DenyByDefault = target.namespace.DenyByDefault
+	for _, holder := range reimport.All[resource.PolicyHolder](target.stored) {
+		options.AddPasswordHashes(holder)
+	}
+	result, err := im.convertKong(files, options)
 	if err != nil {
 		return nil, err
 	}
-	im.warnOfLeftovers(routes, result.Objects)
-	objs := result.Objects
-	if existing == nil {
-		objs = slices.Insert(objs, 0, resource.Object(newNamespace(options.Namespace)))
+	if len(result.Objects) == 0 && !im.prune {
+		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
 	}
-	if len(objs) == 0 {
-		return nil, fmt.Errorf("%s has no services, routes or consumers", options.File)
-	}
-	ops := make([]adminclient.Operation, len(objs))
-	for i, obj := range objs {
-		ops[i].Put = obj
-	}
-	trial := &plan{ops: ops}
-	if err := trial.ask(cmd.Context(), client); err != nil {
-		reasons := refusals(err)
-		if len(reasons) == 0 || len(trial.parts) > 1 { // the server numbers the operations of one part
-			return nil, fmt.Errorf("%w; nothing was stored", err)
-		}
-		var errs []error
-		for _, i := range slices.Sorted(maps.Keys(reasons)) {
-			key := objs[min(i, len(objs)-1)].Key()
-			problem := oneLine(key.String() + ": " + strings.Join(reasons[i], "; "))
-			errs = append(errs, &manifest.Error{File: options.File, Line: result.Lines[key], Err: errors.New(problem)})
-		}
-		return nil, errors.Join(append(errs, errors.New("nothing was stored"))...)
-	}
-	if err := im.store(cmd, objs); err != nil {
+	if err := target.identify(cmd.Context(), reimport.Kong, source, result.Objects); err != nil {
 		return nil, err
 	}
-	if existing != nil && existing.Errors == "" {
+	change, err := im.reconcile(cmd.Context(), target, result.Objects)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkKong(cmd.Context(), client, operations(change.Put, change.Delete), result); err != nil {
+		return nil, err
+	}
+	if err := im.store(cmd, change.Put, change.Delete...); err != nil {
+		return nil, err
+	}
+	if target.namespace.Errors == "" {
 		im.suggestNamespace(options.Namespace)
 	}
-	return result, im.report()
+	if err := im.report(); err != nil || !change.Closes || result.Incomplete() > 0 {
+		return result, err
+	}
+	return result, exitError{code: exitIncomplete}
 }
 
-// numberedName matches the name of a further route for one Kong route.
-var numberedName = regexp.MustCompile(`^(.+)-\d+$`)
-
-// warnOfLeftovers names the stored routes that an earlier import has split off a Kong route which now needs fewer.
-// They lack the plugins that it has got since.
-func (im *importer) warnOfLeftovers(stored []string, imported []resource.Object) {
-	names := map[string]bool{}
-	for _, obj := range imported {
-		if key := obj.Key(); key.Kind == "route" {
-			names[key.Name] = true
-		}
+// checkKong returns the server's objections, with their lines.
+func checkKong(ctx context.Context, client *adminclient.Client, ops []adminclient.Operation, result *kong.Result) error {
+	if ops == nil {
+		return nil
 	}
-	for _, name := range stored {
-		if parts := numberedName.FindStringSubmatch(name); parts != nil && names[parts[1]] && !names[name] {
-			im.session.warn([]string{fmt.Sprintf("route %s seems to be left from an earlier import of the route %s, and still serves with its old steps: delete it", name, parts[1])})
-		}
+	trial := &plan{ops: ops}
+	err := trial.ask(ctx, client)
+	if err == nil {
+		return nil
 	}
+	reasons := refusals(err)
+	if len(reasons) == 0 || len(trial.parts) > 1 { // the server numbers the operations of one part
+		return fmt.Errorf("%w; nothing was stored", err)
+	}
+	var errs []error
+	for _, i := range slices.Sorted(maps.Keys(reasons)) {
+		op := ops[min(i, len(ops)-1)]
+		key := op.Delete
+		if op.Put != nil {
+			key = op.Put.Key()
+		}
+		err := errors.New(oneLine(key.String() + ": " + strings.Join(reasons[i], "; ")))
+		if at, ok := result.Positions[op.Put]; ok {
+			err = &manifest.Error{File: at.File, Line: at.Line, Err: err}
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(append(errs, errors.New("nothing was stored"))...)
 }
 
 func (im *importer) suggestNamespace(name string) {
 	fmt.Fprintf(im.session.stderr, "note: for JSON error responses like Kong's, run: %s namespace set %s errors=json\n", im.session.program.Name, name)
 }
 
-// readKongTarget returns the namespace of an import, or nil if it does not exist, and the names of its routes. It
-// collects its password hashes.
-func readKongTarget(ctx context.Context, client *adminclient.Client, options *kong.Options) (_ *resource.Namespace, routes []string, _ error) {
-	namespace := &resource.Namespace{Name: options.Namespace}
-	data, err := client.Get(ctx, namespace.Key())
-	if resource.CodeOf(err) == resource.NotFound {
-		return nil, nil, nil
-	}
-	if err := cmp.Or(err, json.Unmarshal(data, namespace)); err != nil {
-		return nil, nil, err
-	}
-	for _, kind := range []string{"service", "route"} {
-		err := eachOf(ctx, client, resource.MustKind(kind), namespace.Name, func(data json.RawMessage) error {
-			var holder struct {
-				Name string          `json:"name"`
-				Use  json.RawMessage `json:"use"`
-			}
-			err := json.Unmarshal(data, &holder)
-			if kind == "route" {
-				routes = append(routes, holder.Name)
-			}
-			options.AddPasswordHashes(&resource.Route{Use: holder.Use})
-			return err
-		})
-		if err != nil {
-			return nil, nil, err
-		}
-	}
-	return namespace, routes, nil
-}
-
 // writeKong writes resource files, unless the directory has some that may have been edited.
-func (im *importer) writeKong(text []byte, options kong.Options) (*kong.Result, error) {
+func (im *importer) writeKong(files []kong.File, options kong.Options) (*kong.Result, error) {
 	target := filepath.Join(im.dir, kong.ResourceFile)
 	if _, err := os.Stat(target); err == nil {
 		return nil, fmt.Errorf("%s already exists; choose another directory", target)
 	}
-	result, err := im.convertKong(text, options)
+	options.DenyByDefault = true // the files may be applied to any namespace
+	result, err := im.convertKong(files, options)
 	if err != nil {
 		return nil, err
 	}
 	if options.Namespace != resource.DefaultNamespace { // listing default would replace its settings
 		result.Objects = append(result.Objects, newNamespace(options.Namespace))
 	}
-	files, err := result.Files()
+	written, err := result.Files()
 	if err := cmp.Or(err, im.session.checkStrict()); err != nil {
 		return nil, err
 	}
@@ -231,7 +238,7 @@ func (im *importer) writeKong(text []byte, options kong.Options) (*kong.Result, 
 		fmt.Fprintf(im.session.stderr, "would write %d resources to %s\n", len(result.Objects), target)
 		return result, nil
 	}
-	if err := writeKongFiles(im.dir, files); err != nil {
+	if err := writeKongFiles(im.dir, written); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(im.session.stderr, "wrote %d resources to %s\n", len(result.Objects), target)

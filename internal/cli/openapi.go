@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
+	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -54,65 +53,70 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		return err
 	}
 	defer client.Close()
-	namespace := &resource.Namespace{Name: found.Service.Namespace, StrictPaths: true, Errors: resource.ErrorsJSON}
-	existing, err := stored(cmd.Context(), client, namespace.Key())
+	target, err := readTarget(cmd.Context(), client, found.Service.Namespace, "route", "service")
 	if err != nil {
 		return err
 	}
-	var objs []resource.Object
-	served := false
-	if existing == nil {
-		objs = append(objs, namespace)
-	} else if served, err = im.merge(cmd.Context(), client, found); err != nil {
+	if err := target.identify(cmd.Context(), reimport.OpenAPI, file, withRoutes(found.Services(), found)); err != nil {
 		return err
 	}
-	more, err := im.objects(found, served)
+	routes, follows := reimport.All[*resource.Route](target.stored), func(key resource.Key) bool { return im.prune && target.Owns(key) }
+	again := found.Merge(routes, follows)
+	for _, key := range found.Kept {
+		target.Disown(key)
+	}
+	services, err := im.mergeServices(target, found, again)
 	if err != nil {
 		return err
 	}
-	objs = append(objs, more...)
+	if im.preflight {
+		found.AddPreflights(routes)
+	}
+	if target.namespace.DenyByDefault {
+		found.DenyByDefault(func(name string) bool {
+			service, _ := target.Stored(resource.Key{Kind: "service", Namespace: target.namespace.Name, Name: name}).(resource.PolicyHolder)
+			return openapi.HasGuard(target.namespace) || openapi.HasGuard(service)
+		})
+	}
 	im.warn(file, found.Warnings)
-	if err := im.store(cmd, objs); err != nil {
+	change, err := im.reconcile(cmd.Context(), target, withRoutes(services, found))
+	if err != nil {
 		return err
+	}
+	if err := im.store(cmd, change.Put, change.Delete...); err != nil {
+		return err
+	}
+	if found.Incomplete = found.Incomplete || change.Closes; !again {
+		im.suggestPreflight()
 	}
 	return im.report()
 }
 
-// merge adapts the import to the routes of an existing namespace, and reports whether that has the service.
-func (im *importer) merge(ctx context.Context, client *adminclient.Client, found *openapi.Found) (served bool, err error) {
-	var routes []*resource.Route
-	err = eachOf(ctx, client, resource.MustKind("route"), found.Service.Namespace, func(data json.RawMessage) error {
-		obj, err := decodeValid(resource.MustKind("route"), data)
-		if err == nil {
-			routes = append(routes, obj.(*resource.Route))
-		}
-		return err
-	})
-	if err != nil {
-		return false, err
+func (im *importer) suggestPreflight() {
+	if !im.preflight {
+		fmt.Fprintln(im.session.stderr, "note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself")
 	}
-	again := found.Merge(routes)
-	data, err := stored(ctx, client, found.Service.Key())
-	if data == nil {
-		return false, err
-	}
-	// Generators give many APIs the same title. After a first import, other URLs are the user's edit.
-	var service resource.Service
-	if json.Unmarshal(data, &service) == nil && !again && found.Service.URLs != nil && !slices.Contains(service.URLs, found.Service.URLs[0]) {
-		found.Warnings = append(found.Warnings, openapi.Warning{Place: "info.title", Problem: fmt.Sprintf(
-			"selects the existing service %s, which does not lead to %s; if this is another API, create a service and pass --service",
-			service.Name, found.Service.URLs[0])})
-	}
-	return true, nil
 }
 
-// stored returns a resource of the server, or nil.
-func stored(ctx context.Context, client *adminclient.Client, key resource.Key) (json.RawMessage, error) {
-	data, err := client.Get(ctx, key)
-	if resource.CodeOf(err) == resource.NotFound {
-		return nil, nil
+// mergeServices returns the services to store. One that the import has not made stays as it is.
+func (im *importer) mergeServices(target *importTarget, found *openapi.Found, again bool) (services []*resource.Service, _ error) {
+	for _, service := range found.Services() {
+		old, exists := target.Stored(service.Key()).(*resource.Service)
+		switch {
+		case !exists && service.URLs == nil:
+			return nil, im.missingService(service)
+		case !exists || target.Owns(service.Key()):
+			old = found.MergeService(old, service, im.prune)
+			services = append(services, old)
+		}
+		// Generators give many APIs the same title. After a first import, other URLs are the user's edit.
+		if !again && service.URLs != nil && !slices.Contains(old.URLs, service.URLs[0]) {
+			found.Warnings = append(found.Warnings, openapi.Warning{Place: "info.title", Problem: fmt.Sprintf(
+				"selects the existing service %s, which does not lead to %s; if this is another API, create a service and pass --service",
+				service.Name, service.URLs[0])})
+		}
 	}
-	return data, err
+	return services, nil
 }
 
 // readDescription returns a YAML or JSON file as JSON.
@@ -162,7 +166,7 @@ func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
 	found, err := openapi.Read(data, openapi.Options{
 		Namespace: cmp.Or(im.session.flags.namespace, resource.DefaultNamespace),
 		Name:      filepath.Base(file), Load: im.referenced(filepath.Dir(file)),
-		Security: im.security, Issuer: im.issuer, Audience: im.audience,
+		Service: im.service, Security: im.security, Issuer: im.issuer, Audience: im.audience,
 	})
 	if err != nil {
 		mistakes := strings.Split(err.Error(), "\n")
@@ -171,30 +175,24 @@ func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
 		}
 		return nil, errors.New(strings.Join(mistakes, "\n"))
 	}
-	if im.service != "" {
-		found.Service.Name, found.Service.URLs = im.service, nil
-		for _, route := range found.Routes {
-			route.Service = im.service
-		}
-	}
 	return found, nil
 }
 
-// objects are what is to be stored. A service that is there stays as it is: its URLs may be others by now.
-func (im *importer) objects(found *openapi.Found, served bool) (objs []resource.Object, err error) {
-	switch {
-	case served:
-	case im.service != "":
-		return nil, fmt.Errorf("service %s not found; create it first", im.service)
-	case found.Service.URLs == nil:
-		return nil, fmt.Errorf("the document specifies no server host; create the service %s first, or select one with --service", found.Service.Name)
-	default:
-		objs = append(objs, found.Service)
+func (im *importer) missingService(service *resource.Service) error {
+	if im.service != "" {
+		return fmt.Errorf("service %s not found; create it first", im.service)
+	}
+	return fmt.Errorf("the document specifies no server host; create the service %s first, or select one with --service", service.Name)
+}
+
+func withRoutes(services []*resource.Service, found *openapi.Found) (objs []resource.Object) {
+	for _, service := range services {
+		objs = append(objs, service)
 	}
 	for _, route := range found.Routes {
 		objs = append(objs, route)
 	}
-	return objs, nil
+	return objs
 }
 
 // writeOpenAPI writes a resource file, but never over one: that may have been edited.
@@ -203,18 +201,25 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 	if _, err := os.Stat(there); err == nil {
 		return fmt.Errorf("%s already exists; choose another directory, or import into a server, which preserves edits to routes", there)
 	}
-	objs, err := im.objects(found, im.service != "")
-	if err != nil {
-		return err
+	services := found.Services()
+	if im.service != "" {
+		services = nil
+	} else if services[0].URLs == nil {
+		return im.missingService(services[0])
 	}
+	if im.preflight {
+		found.AddPreflights(nil)
+	}
+	found.DenyByDefault(nil)
 	im.warn(file, found.Warnings)
-	return im.write(objs)
+	im.suggestPreflight()
+	return im.write(withRoutes(services, found))
 }
 
 // warn lists what is not done. A problem at several places has one line, unless --verbose is set.
 func (im *importer) warn(file string, warnings []openapi.Warning) {
 	group := func(w openapi.Warning) openapi.Warning {
-		if !im.session.flags.verbose {
+		if !im.session.flags.verbose && !strings.Contains(w.Place, "x-kong-") {
 			w.Place = ""
 		}
 		return w

@@ -26,14 +26,15 @@ paths:
 func TestImportOpenAPI(t *testing.T) {
 	sh := newShell(t, map[string]string{"api.yaml": apiDocument, "old.json": `{"swagger": "1.2"}`, "wrong.yaml": "openapi: 3.1.0\n a: b", "nowhere.yaml": "{openapi: 3.1.0, paths: {/a: {get: {}}}}", "typo.yaml": "{openapi: 3.1.0, paths: {a: {}, b: {}}}"})
 	sh.must(t, "ns mk shop")
-	warning := "warning: FILES/api.yaml: paths./orders.get.parameters[1].schema.format is not checked: it is an unknown format (and 1 more)\n"
+	warning := "warning: FILES/api.yaml: paths./orders.get.parameters[1].schema.format is not checked: it is an unknown format (and 1 more)\n" +
+		"note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself\n"
 	plan := "+ service shop/Orders\n+ route shop/listOrders\n2 to create, 0 to change, 0 to delete; 0 resources are as listed\nimported\n"
 	if diff := cmp.Diff(result{0, plan, warning}, sh.run(t, "import FILES/api.yaml -n shop")); diff != "" {
 		t.Fatalf("(-want +got):\n%s", diff)
 	}
 
 	// Importing again keeps what was added.
-	sh.must(t, "service create Orders -n shop urls=http://localhost:1", `route set listOrders -n shop tags=mine use:=[{"ip":{"deny":"192.0.2.1"}},{"validate":{"query":{"type":"object"}}}]`)
+	sh.must(t, "service set Orders -n shop urls=http://localhost:1", `route set listOrders -n shop tags=mine use:=[{"ip":{"deny":"192.0.2.1"}},{"validate":{"query":{"type":"object"}}}]`)
 	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 || !strings.Contains(got.Stdout, "0 to create, 1 to change, 0 to delete") {
 		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}

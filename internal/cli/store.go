@@ -19,7 +19,7 @@ import (
 )
 
 // store puts what was read into the server, in parts.
-func (im *importer) store(cmd *cobra.Command, objs []resource.Object) error {
+func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ...resource.Key) error {
 	client, err := im.session.client(cmd.Flags().Changed)
 	if err != nil {
 		return err
@@ -28,7 +28,7 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object) error {
 	if err := keepNamespaceSettings(cmd.Context(), client, objs); err != nil {
 		return err
 	}
-	first, err := im.accepted(cmd.Context(), client, slices.DeleteFunc(slices.Clone(objs), isDocument))
+	first, err := im.accepted(cmd.Context(), client, slices.DeleteFunc(slices.Clone(objs), isDocument), deleted...)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,9 @@ type housed struct {
 func (im *importer) housed(objs []resource.Object, accepted *plan) []housed {
 	there := map[resource.Key]resource.Object{}
 	for _, op := range accepted.ops {
-		there[op.Put.Key()] = op.Put
+		if op.Put != nil {
+			there[op.Put.Key()] = op.Put
+		}
 	}
 	var all []housed
 	for _, obj := range objs {
@@ -137,11 +139,8 @@ func parts(documents []housed) (all [][]resource.Object) {
 }
 
 // accepted plans a part, without what the server refuses. What refers to that is refused in turn.
-func (im *importer) accepted(ctx context.Context, client *adminclient.Client, objs []resource.Object) (*plan, error) {
-	p := &plan{effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}}
-	for _, obj := range objs {
-		p.ops = append(p.ops, adminclient.Operation{Put: obj})
-	}
+func (im *importer) accepted(ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key) (*plan, error) {
+	p := &plan{ops: operations(objs, deleted), effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}}
 	for len(p.ops) > 0 {
 		asked := &plan{ops: p.ops}
 		err := asked.ask(ctx, client)
@@ -150,7 +149,8 @@ func (im *importer) accepted(ctx context.Context, client *adminclient.Client, ob
 			return asked, nil
 		}
 		reasons := refusals(err)
-		if len(reasons) == 0 || len(asked.parts) > 1 { // the server numbers the operations of one part
+		// The server numbers the operations of one part. A deleted route may be the one that a skipped route replaces.
+		if len(reasons) == 0 || len(asked.parts) > 1 || deleted != nil {
 			return nil, err
 		}
 		var kept []adminclient.Operation
@@ -167,6 +167,16 @@ func (im *importer) accepted(ctx context.Context, client *adminclient.Client, ob
 		p.ops = kept
 	}
 	return p, nil
+}
+
+func operations(objs []resource.Object, deleted []resource.Key) (ops []adminclient.Operation) {
+	for _, obj := range objs {
+		ops = append(ops, adminclient.Operation{Put: obj})
+	}
+	for _, key := range deleted {
+		ops = append(ops, adminclient.Operation{Delete: key})
+	}
+	return ops
 }
 
 // leave notes what is not imported.

@@ -21,11 +21,17 @@ type identity struct {
 	rejected    *consumer // an anonymous consumer that no admitted request has
 }
 
-func (id identity) isOneOf(consumers []string) string {
-	if len(consumers) == 1 {
-		return compare(id.placeholder, "==", consumers[0])
+func (id identity) isOneOf(consumers []*consumer) string {
+	names := make([]string, len(consumers))
+	for i, u := range consumers {
+		if names[i] = u.name; id.placeholder == headerPlaceholder {
+			names[i] = u.sent
+		}
 	}
-	return id.placeholder + " in [" + quoteAll(consumers) + "]"
+	if len(names) == 1 {
+		return compare(id.placeholder, "==", names[0])
+	}
+	return id.placeholder + " in [" + quoteAll(names) + "]"
 }
 
 // acl is the configuration of the plugin acl, with groups as tags. The zero value admits everyone.
@@ -46,7 +52,7 @@ func (ch *chain) readACL() (a acl) {
 	if p == nil {
 		return a
 	}
-	ch.blocks = append(ch.blocks, p.convert(true, func(p *plugin, _ *conversion) {
+	ch.blocks = append(ch.blocks, p.convert(func(p *plugin, _ *conversion) {
 		for _, group := range slices.Concat(p.config.texts("allow"), p.config.texts("whitelist")) {
 			a.allow = append(a.allow, tagOf(group))
 		}
@@ -57,10 +63,6 @@ func (ch *chain) readACL() (a acl) {
 			p.config.invalid("allow", "or deny is required, and not both")
 		}
 		a.sendGroups = !p.config.flag("hide_groups_header", false)
-		p.config.ignore("always_use_authenticated_groups") // only plugins that block the route set such groups
-		if p.config.flag("include_consumer_groups", false) {
-			delete(p.config.read, "include_consumer_groups")
-		}
 	}).blocks...)
 	return a
 }
@@ -94,6 +96,10 @@ func (ch *chain) authenticate() {
 	rules, first := ch.readACL(), len(ch.steps)
 	switch {
 	case required != nil:
+		for _, p := range optional {
+			ch.blocks = append(ch.blocks, p.blocks...)
+		}
+		ch.openPreflights = true
 		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
 		for _, p := range required[:len(required)-1] {
 			ch.requireMethod(p, acl{}, false)
@@ -104,8 +110,9 @@ func (ch *chain) authenticate() {
 		ch.acceptAny(optional, rules, anonymous)
 	case ch.general["acl"] != nil:
 		ch.route.c.report(Differs, ch.general["acl"].start, "plugin acl rejects every request on a route without jwt, key-auth or basic-auth")
-		ch.steps = append(ch.steps, directives("error 401"))
+		ch.steps = append(ch.steps, guardStep("error 401"))
 	}
+	ch.describeConsumer(rules)
 	for i := first; i < len(ch.steps); i++ {
 		ch.steps[i].local = local
 	}
@@ -119,8 +126,7 @@ request_header -X-Anonymous-Consumer
 
 // method converts a plugin. sole says that no other plugin can accept the request instead.
 func (ch *chain) method(p *plugin, rules acl, sole bool) (m method) {
-	v := p.convert(true, func(p *plugin, v *conversion) {
-		p.config.ignore("realm", "run_on_preflight")
+	v := p.convert(func(p *plugin, v *conversion) {
 		switch p.name {
 		case "key-auth":
 			m = convertKeyAuth(p, rules)
@@ -152,6 +158,7 @@ func (ch *chain) requireMethod(p *plugin, rules acl, last bool) {
 	if !p.config.flag("run_on_preflight", true) && ch.general["acl"] == nil { // acl rejects a request without a consumer
 		condition = "!method('OPTIONS')"
 	}
+	ch.openPreflights = ch.openPreflights && condition != ""
 	ch.add(steps, condition, false)
 }
 
@@ -159,11 +166,11 @@ func (ch *chain) requireMethod(p *plugin, rules acl, last bool) {
 func anyOf(steps []step, optional bool) step {
 	switch {
 	case len(steps) == 0:
-		return directives("error 401")
+		return guardStep("error 401")
 	case len(steps) == 1 && !optional:
-		return steps[0]
+		return step{policy: steps[0].policy, options: steps[0].options, guard: true}
 	}
-	return step{policy: "auth", options: options{{"any", steps}}.with("optional", optional)}
+	return step{policy: "auth", options: options{{"any", steps}}.with("optional", optional), guard: !optional}
 }
 
 // acceptAny converts plugins that fall back to an anonymous consumer.
@@ -178,8 +185,13 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 		if m.unknown {
 			ch.block(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.what)
 		}
+		if !guests && !p.config.flag("run_on_preflight", true) && ch.general["acl"] == nil {
+			p.c.report(Omitted, p.config.line("run_on_preflight"), "%s: run_on_preflight together with anonymous; OPTIONS needs credentials", p.what)
+		}
 		if p.name == "basic-auth" {
-			basic = m
+			if basic = m; m.verify != nil {
+				basic.verify[0].guard = !guests
+			}
 		} else {
 			bearer = method{verify: append(bearer.verify, m.verify...), after: append(bearer.after, m.after...), identify: append(bearer.identify, m.identify...)}
 		}
@@ -205,7 +217,7 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 	}
 	guest := directives("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
 	ch.steps = append(ch.steps, guest.only(headerPlaceholder+" == ''"))
-	ch.route.c.report(Differs, plugins[0].config.line("anonymous"), "%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].what)
+	ch.route.c.report(Omitted, plugins[0].config.line("anonymous"), "%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].what)
 }
 
 func convertKeyAuth(p *plugin, rules acl) method {
@@ -216,16 +228,16 @@ func convertKeyAuth(p *plugin, rules acl) method {
 	}
 	var o options
 	if config.flag("key_in_header", true) {
-		o.set("key_header", names)
+		if o.set("key_header", names); strings.ContainsAny(strings.Join(names, ""), "_.") {
+			p.c.report(Omitted, config.line("key_names"), "%s: key_names has a header that Caddy drops, unless the global option servers lists it "+
+				"in expected_underscore_headers or expected_dot_headers", p.what)
+		}
 	}
 	if config.flag("key_in_query", true) {
 		o.set("key_query", names[0])
 		if len(names) > 1 {
-			p.c.report(Differs, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.what)
+			p.c.report(Omitted, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.what)
 		}
-	}
-	if config.flag("key_in_body", false) {
-		p.c.report(Omitted, config.line("key_in_body"), "%s: key_in_body; a request with its key in the body gets 401", p.what)
 	}
 	o.set("forward", !config.flag("hide_credentials", false))
 	if !config.flag("key_in_header", true) && !config.flag("key_in_query", true) {

@@ -38,6 +38,13 @@ func (o *Options) AddPasswordHashes(holder resource.PolicyHolder) {
 func convertBasicAuth(p *plugin, v *conversion, rules acl) (m method) {
 	hide := p.config.flag("hide_credentials", false)
 	lines := []string{"basic_auth {"}
+	if realm := p.config.text("realm"); realm != "" && realm != "service" {
+		if quoted, ok := token(realm); ok {
+			lines[0] = "basic_auth bcrypt " + quoted + " {"
+		} else {
+			p.unsupported(v, false, "realm")
+		}
+	}
 	var logins []login
 	for _, u := range p.c.owners[basicList] {
 		for _, o := range u.credentials[basicList] {
@@ -70,8 +77,6 @@ func convertBasicAuth(p *plugin, v *conversion, rules acl) (m method) {
 // passwordHash returns the bcrypt hash of a credential, or "" if it cannot be converted.
 func (c *converter) passwordHash(u *consumer, o *object) string {
 	name, password := o.text("username"), o.text("password")
-	o.ignore("consumer")
-	o.finish()
 	key := [2]string{name, password}
 	if hash, ok := c.hashes[key]; ok {
 		return hash

@@ -27,10 +27,11 @@ type template struct {
 // chain is a route with the plugins that apply to it.
 type chain struct {
 	conversion
-	route        *route
-	strips       bool
-	concatenates bool // path_handling v1
-	guarded      bool
+	route          *route
+	strips         bool
+	concatenates   bool // path_handling v1
+	guarded        bool
+	openPreflights bool // whether authentication skips OPTIONS
 
 	general  map[string]*plugin   // by name, the one that applies to any consumer
 	personal map[string][]*plugin // by name, those that override it for one consumer each
@@ -44,22 +45,21 @@ var beforeIdentity = []string{"correlation-id", "cors", "jwt", "key-auth", "basi
 // for authentication and acl.
 var converters = []struct {
 	name    string
-	guard   bool
 	convert func(*plugin, *conversion)
 }{
-	{"pre-function", true, convertFunction},
-	{"correlation-id", false, convertCorrelationID},
-	{"cors", false, convertCORS},
-	{"", true, nil},
-	{"ip-restriction", true, convertIPRestriction},
-	{"request-size-limiting", true, convertSizeLimit},
-	{"rate-limiting", true, nil},
-	{"request-transformer", true, convertRequestTransformer},
-	{"response-transformer", true, convertResponseTransformer},
-	{"redirect", true, convertRedirect},
-	{"proxy-cache", false, convertCache},
-	{"request-termination", true, convertTermination},
-	{"post-function", true, convertFunction},
+	{"pre-function", convertFunction},
+	{"correlation-id", convertCorrelationID},
+	{"cors", convertCORS},
+	{"", nil},
+	{"ip-restriction", convertIPRestriction},
+	{"request-size-limiting", convertSizeLimit},
+	{"rate-limiting", nil},
+	{"request-transformer", convertRequestTransformer},
+	{"response-transformer", convertResponseTransformer},
+	{"redirect", convertRedirect},
+	{"proxy-cache", convertCache},
+	{"request-termination", convertTermination},
+	{"post-function", convertFunction},
 }
 
 // guardPlugins are the converted plugins that reject clients for who they are.
@@ -76,6 +76,9 @@ func (c *converter) newChain(r *route) *chain {
 	grpc := len(protocols) > 0 && !slices.ContainsFunc(protocols, func(p string) bool { return !strings.HasPrefix(p, "grpc") })
 	ch := &chain{route: r, strips: r.flag("strip_path", !grpc), concatenates: r.choice("path_handling", "v0", "v1") == "v1"}
 	ch.preserveHost = r.flag("preserve_host", false)
+	if ch.blocks = slices.Clone(r.blocks); r.service != nil {
+		ch.blocks = append(ch.blocks, r.service.blocks...)
+	}
 	ch.requireTLS(protocols)
 	ch.selectPlugins()
 
@@ -89,12 +92,15 @@ func (c *converter) newChain(r *route) *chain {
 			ch.authenticate()
 			continue
 		}
+		if entry.name == "proxy-cache" && r.service != nil { // as in Kong, they override a transformer
+			ch.steps = append(ch.steps, step{policy: "caddy", options: forwardedHeaders})
+		}
 		ch.apply(entry.name, func(p *plugin) *conversion {
 			if entry.convert == nil {
-				return p.convert(entry.guard, ch.convertRateLimit)
+				return p.convert(ch.convertRateLimit)
 			}
 			if p.converted == nil {
-				p.converted = p.convert(entry.guard, entry.convert)
+				p.converted = p.convert(entry.convert)
 			}
 			return p.converted
 		})
@@ -137,8 +143,10 @@ func (ch *chain) selectPlugins() {
 	}
 	overridden := map[override]bool{}
 	for _, p := range candidates {
+		p.used = p.used || p.consumer == nil
 		switch key := (override{p.name, p.consumer}); {
 		case ch.general[p.name] != nil || overridden[key]:
+			p.used = true
 		case p.consumer == nil:
 			ch.general[p.name] = p
 		default:
@@ -149,9 +157,11 @@ func (ch *chain) selectPlugins() {
 
 // apply adds the steps of the plugins with a name. Consumers with the same steps share them.
 func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
-	var everyone, order []string
-	consumers, steps := map[string][]string{}, map[string][]step{}
+	var everyone []*consumer
+	var order []string
+	consumers, steps := map[string][]*consumer{}, map[string][]step{}
 	for _, p := range ch.personal[name] {
+		p.used = p.used || ch.identity != identity{} || ch.blocks != nil
 		if ch.identity.placeholder == "" && !ch.identity.unknown && name != "pre-function" || p.consumer == ch.identity.rejected {
 			continue // no request has this consumer
 		}
@@ -165,7 +175,7 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 		if consumers[key] == nil {
 			order, steps[key] = append(order, key), v.steps
 		}
-		consumers[key], everyone = append(consumers[key], p.consumer.name), append(everyone, p.consumer.name)
+		consumers[key], everyone = append(consumers[key], p.consumer), append(everyone, p.consumer)
 		ch.changesIdentity = ch.changesIdentity || v.changesIdentity
 		if ch.changesIdentity && ch.identity.placeholder == headerPlaceholder {
 			ch.block(p.start, "%s depends on the header %s, which a transformer changes", p.what, identityHeader)
@@ -208,18 +218,20 @@ func (ch *chain) block(line int, format string, args ...any) {
 	ch.blocks = append(ch.blocks, ch.route.c.report(Blocked, line, format, args...))
 }
 
-// convert runs a converter, and reports the options that it did not read. With guard, they block the route.
-func (p *plugin) convert(guard bool, convert func(*plugin, *conversion)) *conversion {
+func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
 	v := &conversion{blocks: slices.Clone(p.blocks)}
 	convert(p, v)
-	for _, name := range p.config.unread() {
-		p.unsupported(v, guard, p.config, name)
+	if p.consumer != nil { // it rejects no other client
+		for i := range v.steps {
+			v.steps[i].guard = false
+		}
 	}
 	return v
 }
 
-// unsupported reports an option of a plugin that has no equivalent.
-func (p *plugin) unsupported(v *conversion, guard bool, o *object, name string) {
+// unsupported reports a value of an option that has no equivalent.
+func (p *plugin) unsupported(v *conversion, guard bool, name string) {
+	o := p.config
 	if guard {
 		v.blocks = append(v.blocks, p.c.report(Blocked, o.line(name), "%s: %.64s has no equivalent and may restrict requests or responses", o.what, name))
 	} else {

@@ -2,8 +2,8 @@ package kong
 
 import (
 	"cmp"
-	"encoding/hex"
 	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text"
@@ -12,6 +12,7 @@ import (
 type consumer struct {
 	*object
 	name   string
+	sent   string   // its value of identityHeader after authentication
 	groups []string // as tags
 	// credentials has the entries of each of the credentialLists.
 	credentials map[string][]*object
@@ -24,8 +25,8 @@ const (
 	basicList = "basicauth_credentials"
 )
 
-// credentialLists can be in a consumer or at the top level. Only plugins that block their routes use the last three.
-var credentialLists = []string{aclList, keyList, jwtList, basicList, "hmacauth_credentials", "oauth2_credentials", "mtls_auth_credentials"}
+// credentialLists can be in a consumer or at the top level.
+var credentialLists = []string{aclList, keyList, jwtList, basicList}
 
 func (c *converter) loadConsumers(file *object) {
 	c.owners = map[string][]*consumer{}
@@ -35,8 +36,8 @@ func (c *converter) loadConsumers(file *object) {
 			o.invalid("username", "or custom_id is required")
 		}
 		u := &consumer{object: o, name: c.rename("consumer", wanted, o.start), credentials: map[string][]*object{}}
-		o.what = "consumer " + u.name
-		o.ignore("custom_id", "groups", "type", "username_lower")
+		o.what, u.sent = "consumer "+u.name, u.name
+		o.account("consumer")
 		c.register("consumer", u, o, "username")
 		for _, list := range credentialLists {
 			u.credentials[list] = o.children(list, o.what+": "+list)
@@ -50,7 +51,26 @@ func (c *converter) loadConsumers(file *object) {
 				u.credentials[list] = append(u.credentials[list], o)
 			}
 		}
+	}
+	for _, u := range c.consumers {
+		u.accountCredentials()
+	}
+	for _, list := range credentialLists {
 		c.owners[list] = slices.DeleteFunc(slices.Clone(c.consumers), func(u *consumer) bool { return u.credentials[list] == nil })
+	}
+}
+
+// accountCredentials leaves out all credentials of a consumer with a field that may restrict it.
+func (u *consumer) accountCredentials() {
+	for _, list := range credentialLists {
+		for _, o := range u.credentials[list] {
+			o.account(list)
+			u.blocks = append(u.blocks, o.blocks...)
+		}
+	}
+	if u.blocks != nil {
+		u.c.report(Omitted, u.start, "the credentials of %s are left out, because of an unknown field", u.what)
+		u.credentials = map[string][]*object{aclList: u.credentials[aclList]}
 	}
 }
 
@@ -60,45 +80,48 @@ func (c *converter) convertConsumers() {
 	keyLines := map[string]int{}
 	for _, u := range c.consumers {
 		for _, o := range u.credentials[aclList] {
-			o.ignore("consumer")
 			if o.text("group") == "" {
 				o.invalid("group", "is required")
 			}
 			u.groups = append(u.groups, tagOf(o.text("group")))
-			o.finish()
+			c.groupsDiffer = c.groupsDiffer || len(u.groups) > 1 || u.groups[0] != o.text("group")
 		}
 		c.add(u.start, &resource.Consumer{Name: u.name, Namespace: c.Namespace, Tags: slices.Clone(u.groups)})
 		for _, o := range u.credentials[keyList] {
-			c.convertKey(u, o, keyLines)
+			c.convertKey(u, o, o.credential("key"), keyLines)
+		}
+	}
+	for _, u := range c.owners[keyList] {
+		for _, o := range u.credentials[keyList] {
+			// Kong compares all of Authorization with a key, and key-auth only the token.
+			switch scheme, token, _ := strings.Cut(o.credential("key").text, " "); {
+			case !c.bearerKeys || !strings.EqualFold(scheme, "Bearer") || keyLines[scheme+" "+token] == 0:
+			case keyLines[strings.TrimSpace(token)] == 0:
+				c.convertKey(u, o, expanded{text: strings.TrimSpace(token)}, keyLines)
+			case !slices.ContainsFunc(u.credentials[keyList], func(own *object) bool { return own.credential("key").text == token }):
+				c.report(Omitted, o.start, "a key of consumer %s counts as the one at %s, from which it differs only by Bearer", u.name, c.where(keyLines[strings.TrimSpace(token)]))
+			}
 		}
 	}
 }
 
-func (c *converter) convertKey(u *consumer, o *object, keyLines map[string]int) {
-	key := o.credential("key")
-	name := c.name("key", u.name) // also for a key that is left out, so that the others keep their names
-	o.ignore("consumer")
-	expires := o.integer("ttl", 0) > 0
-	o.finish()
-	sum := resource.HashKey(key.text)
-	hash := hex.EncodeToString(sum[:])
+func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines map[string]int) {
 	switch {
+	case o.omitted != nil:
 	case key.unset != "":
-		c.report(Differs, o.start, "a key of consumer %s is left out, because the environment variable %s is not set", u.name, key.unset)
+		c.report(Omitted, o.start, "a key of consumer %s is left out, because the environment variable %s is not set", u.name, key.unset)
 	case key.text == "":
-		c.report(Differs, o.start, "a key of consumer %s is left out, because it is empty", u.name)
-	case expires:
-		c.report(Omitted, o.line("ttl"), "a key of consumer %s has a ttl; create it with expiresAt", u.name)
-	case keyLines[hash] > 0:
-		c.fail(o.start, "%s: the same key is at line %d", o.what, keyLines[hash])
+		c.report(Omitted, o.start, "a key of consumer %s is left out, because it is empty", u.name)
+	case keyLines[key.text] > 0:
+		c.fail(o.start, "%s: the same key is at %s", o.what, c.where(keyLines[key.text]))
 	default:
-		keyLines[hash] = o.start
-		k := &resource.APIKey{Name: name, Namespace: c.Namespace, Consumer: u.name, Hash: hash}
-		c.add(o.start, k)
-		if _, err := resource.HashValue(key.text); err == nil {
+		keyLines[key.text] = o.start
+		hash, err := resource.HashValue(key.text)
+		k := &resource.APIKey{Name: c.name("key", u.name), Namespace: c.Namespace, Consumer: u.name, Hash: hash}
+		if c.add(o.start, k); err == nil {
 			c.sources[k.Key()] = key.variable
 		} else if len(key.text) < 16 {
-			c.report(Differs, o.start, "key %s works, but has fewer than 16 characters and could be guessed; replace it", name)
+			c.report(Differs, o.start, "a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it", u.name)
 		}
 	}
 }

@@ -32,12 +32,6 @@ func convertCORS(p *plugin, v *conversion) {
 		credentials = false
 		p.c.report(Omitted, config.line("credentials"), "%s: credentials for any origin would let every site act as your users; list the origins to allow cookies", p.what)
 	}
-	for _, name := range []string{"preflight_continue", "private_network"} {
-		if config.flag(name, false) {
-			p.unsupported(v, false, config, name)
-		}
-	}
-	config.ignore("allow_origin_absent")
 	o := options{{"origins", origins}}.with("methods", config.texts("methods")).with("headers", config.texts("headers")).
 		with("expose_headers", config.texts("exposed_headers")).with("credentials", credentials)
 	if age := config.number("max_age", 0); age > 0 {

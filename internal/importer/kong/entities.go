@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -13,11 +14,16 @@ type entities struct {
 	legacyPaths bool // before format 3.0, a regular expression has no prefix
 	hashed      bool // whether passwords are hashes
 
+	identifiesByHeader bool // whether a plugin identifies consumers only in identityHeader
+	bearerKeys         bool // whether a key-auth reads Authorization
+	groupsDiffer       bool // whether the tags of a consumer differ from Kong's X-Consumer-Groups
+
 	services  []*service
 	routes    []*route
 	consumers []*consumer
 	owners    map[string][]*consumer // by each of the credentialLists, those with entries in it
 	upstreams map[string]*upstream
+	enabled   []*plugin
 	plugins   map[scope][]*plugin // by route and service; they may also have a consumer
 
 	byName   map[[2]string]any // by kind, and name or ID
@@ -43,7 +49,7 @@ type plugin struct {
 	scope
 	name   string
 	config *object
-	blocks []*Finding
+	used   bool // whether a route is in its scope
 
 	converted *conversion // cached if it does not depend on the route
 }
@@ -59,14 +65,13 @@ func (c *converter) load(file *object) {
 	}
 	c.hashed = !file.flag("_transform", true)
 	c.defaults, c.shared = file.child("_info").child("defaults"), file.child("_plugin_configs")
-	file.ignore("_comment", "_ignore", "_workspace", "_konnect", "vaults", "parameters", "licenses", "workspaces", "ca_certificates", "snis", "rbac_roles")
-	file.ignore("keys", "key_sets", "partials", "custom_entities") // only plugins that block their routes use these
 
 	for _, o := range file.children("certificates", "certificate") {
 		c.register("certificate", o, o)
-		if o.has("snis") || file.has("snis") {
-			c.report(Omitted, o.start, "certificates are not imported; Caddy obtains them for a site or domain, or a domain takes cert and key")
-		}
+		o.account("certificate")
+	}
+	if file.has("snis") {
+		c.report(Omitted, file.line("snis"), "snis has no equivalent; %s", serverCertificates)
 	}
 	for _, o := range file.children("upstreams", "upstream") {
 		c.loadUpstream(o)
@@ -86,26 +91,34 @@ func (c *converter) load(file *object) {
 	c.loadPlugins(file, scope{})
 	for _, s := range c.services {
 		c.loadPlugins(s.object, scope{service: s})
-		s.finish()
 	}
 	for _, r := range c.routes {
 		c.loadPlugins(r.object, scope{route: r})
 	}
 	for _, u := range c.consumers {
 		c.loadPlugins(u.object, scope{consumer: u})
-		u.finish()
 	}
 	for _, group := range file.children("consumer_groups", "consumer group") {
 		c.loadPlugins(group, scope{})
 	}
 	if file.has("filter_chains") {
-		c.attach(&plugin{object: file, name: "filter_chains", config: c.object("", nil), blocks: []*Finding{c.wasm(file)}})
+		file.start = file.line("filter_chains")
+		c.attach(&plugin{object: file, name: "filter_chains", config: c.object("", nil)})
+		file.blocks = []*Finding{c.report(Blocked, file.start, "WebAssembly filters have no equivalent and may be guards")}
 	}
-	file.finish()
 }
 
-func (c *converter) wasm(o *object) *Finding {
-	return c.report(Blocked, o.line("filter_chains"), "WebAssembly filters have no equivalent and may be guards")
+// reportUnusedPlugins reports the plugins that no imported route runs. They may be meant for those of another file.
+func (c *converter) reportUnusedPlugins() {
+	for _, p := range c.enabled {
+		s := p.service
+		if p.route != nil {
+			s = p.route.service
+		}
+		if !p.used && (s == nil || s.enabled) {
+			c.report(Omitted, p.start, "%s applies to no route; if its routes are in other files, pass all files to one import", p.what)
+		}
+	}
 }
 
 // register makes an entity known by its ID and by the values of some fields.
@@ -148,7 +161,7 @@ func referBy[T any](o *object, field, kind string) (entity T, ok bool) {
 }
 
 func (c *converter) loadRoute(o *object, parent *service) {
-	o.merge(c.defaults.node("route"))
+	o.inherit(c.defaults.node("route"))
 	r := &route{object: o, service: parent}
 	if s, ok := refer[*service](o, "service", false); ok {
 		r.service = s
@@ -159,15 +172,13 @@ func (c *converter) loadRoute(o *object, parent *service) {
 		r.name = c.rename("route", wanted, o.start)
 	}
 	o.what = "route " + r.name
+	o.account("route")
 	c.register("route", r, o, "name")
 	c.routes = append(c.routes, r)
 }
 
 // loadPlugins reads the plugins that an entity lists.
 func (c *converter) loadPlugins(owner *object, parent scope) {
-	if parent != (scope{}) && owner.has("filter_chains") {
-		c.attach(&plugin{object: owner, scope: parent, name: "filter_chains", config: c.object("", nil), blocks: []*Finding{c.wasm(owner)}})
-	}
 	for _, o := range owner.children("plugins", "plugin") {
 		p := &plugin{object: o, scope: parent, name: o.text("name")}
 		if p.name == "" {
@@ -180,26 +191,22 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 			if !c.shared.has(name) {
 				o.invalid("_config", "is not in _plugin_configs")
 			}
-			p.config.merge(c.shared.node(name))
+			p.config.inherit(c.shared.node(name))
 		}
 		p.refer()
-		o.ignore("instance_name", "run_on")
 		if !o.flag("enabled", true) || !servesHTTP(o.texts("protocols")) {
 			continue
 		}
-		if o.has("ordering") {
-			c.report(Omitted, o.line("ordering"), "%s: ordering; the steps have Kong's default order", o.what)
+		if o.account("plugin"); fields[o.what] != nil {
+			p.config.account(o.what)
+			p.blocks = append(p.blocks, p.config.blocks...)
+		}
+		if owner.what == "consumer group" {
+			p.blocks = append(p.blocks, c.report(Blocked, o.start, "%s applies to a consumer group, which has no equivalent", o.what))
 		}
 		if o.has("consumer_group") || owner.what == "consumer group" {
-			p.blocks = append(p.blocks, c.report(Blocked, o.start, "%s applies to a consumer group, which has no equivalent", o.what))
 			p.name += " for a consumer group" // it overrides no other plugin
 		}
-		for _, name := range []string{"condition", "partials"} {
-			if o.has(name) {
-				p.blocks = append(p.blocks, c.report(Blocked, o.line(name), "%s: %s has no equivalent", o.what, name))
-			}
-		}
-		o.finish()
 		c.attach(p)
 	}
 }
@@ -219,17 +226,26 @@ func (p *plugin) refer() {
 // attach indexes an enabled plugin.
 func (c *converter) attach(p *plugin) {
 	if p.consumer != nil && slices.Contains(beforeIdentity, p.name) {
-		c.report(Differs, p.start, "%s is left out, because Kong cannot apply it to a consumer", p.what)
-		return
-	}
-	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
-	if twin, ok := c.byName[key].(*plugin); ok && p.blocks == nil {
-		if !isEmpty(p.node("config")) || !isEmpty(twin.node("config")) || p.has("_config") || twin.has("_config") {
-			c.fail(p.start, "%s is already configured for the same route, service and consumer at line %d", p.what, twin.start)
+		const problem = "%s cannot be applied to a consumer, also in Kong"
+		if p.route == nil && p.service == nil {
+			c.report(Omitted, p.start, problem, p.what)
+			return
 		}
+		p.name, p.consumer, p.blocks = p.name+" for a consumer", nil, append(p.blocks, c.report(Blocked, p.start, problem, p.what))
+	}
+	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" || p.name == "key-auth" && p.config.text("anonymous") != ""
+	c.bearerKeys = c.bearerKeys || p.name == "key-auth" && slices.ContainsFunc(p.config.texts("key_names"), func(name string) bool {
+		return strings.EqualFold(name, "Authorization")
+	})
+	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
+	if twin, ok := c.byName[key].(*plugin); ok && !strings.Contains(p.name, " ") {
+		if !isEmpty(p.node("config")) || !isEmpty(twin.node("config")) || p.has("_config") || twin.has("_config") {
+			c.fail(p.start, "%s is already configured for the same route, service and consumer at %s", p.what, c.where(twin.start))
+		}
+		twin.blocks = append(twin.blocks, p.blocks...)
 		return
 	}
-	c.byName[key] = p
+	c.byName[key], c.enabled = p, append(c.enabled, p)
 	at := scope{route: p.route, service: p.service}
 	c.plugins[at] = append(c.plugins[at], p)
 }

@@ -61,7 +61,7 @@ func FuzzConvert(f *testing.F) {
 	f.Add(`{"_format_version": "1.1", "routes": [{"paths": ["/a+"], "protocols": ["https"]}]}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		kong.Detect([]byte(text))
-		result, err := kong.Convert([]byte(text), options())
+		result, err := kong.Convert(file(text), options())
 		if err == nil {
 			_, err = result.Files()
 		} else if _, ok := errors.AsType[*manifest.Error](err); ok {

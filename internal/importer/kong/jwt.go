@@ -15,20 +15,19 @@ import (
 func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
 	config, c := p.config, p.c
 	claim := cmp.Or(config.text("key_claim_name"), "iss")
-	if claim == "kid" {
-		c.report(Differs, config.line("key_claim_name"), "%s: kid is not compared; a token is accepted if any of the keys has signed it", p.what)
+	const anyKey = "%s: kid is not compared; a token is accepted if the key of any permitted consumer has signed it"
+	if claim == "kid" && len(rules.allow)+len(rules.deny) > 0 { // consumers may share a key
+		v.blocks = append(v.blocks, c.report(Blocked, config.line("key_claim_name"), anyKey, p.what))
+	} else if claim == "kid" {
+		c.report(Omitted, config.line("key_claim_name"), anyKey, p.what)
 	}
+	leeway := "5s" // Kong has none, but it does not check iat either
 	if !slices.Contains(config.texts("claims_to_verify"), "exp") {
+		leeway = ""
 		c.report(Differs, p.start, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.what)
 	}
-	if config.number("maximum_expiration", 0) > 0 {
-		p.unsupported(v, true, config, "maximum_expiration")
-	}
-	if slices.ContainsFunc(config.texts("header_names"), func(name string) bool { return !strings.EqualFold(name, "authorization") }) {
-		c.report(Omitted, config.line("header_names"), "%s: header_names; tokens are read only from Authorization", p.what)
-	}
-	if slices.ContainsFunc(config.texts("uri_param_names"), func(name string) bool { return name != "jwt" }) {
-		c.report(Omitted, config.line("uri_param_names"), "%s: uri_param_names; tokens are not read from the query", p.what)
+	if config.node("header_names") != nil && !config.has("header_names") {
+		c.report(Omitted, config.line("header_names"), "%s: header_names is empty, but tokens are also read from Authorization", p.what)
 	}
 	cookies := append(config.texts("cookie_names"), "")
 	if len(cookies) > 2 {
@@ -59,7 +58,7 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
 			default:
 				required = options{{"claims", options{{claim, name}}}}
 			}
-			m.verify = append(m.verify, step{policy: "jwt", options: append(required, key()).with("cookie", cookies[0])})
+			m.verify = append(m.verify, step{policy: "jwt", options: append(required, key()).with("cookie", cookies[0]).with("leeway", leeway)})
 			logins = append(logins, login{name, u})
 		}
 	}
@@ -79,7 +78,7 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins)}
 	default:
 		m.unknown = true
-		c.report(Differs, config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.what, identityHeader)
+		c.report(Omitted, config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.what, identityHeader)
 	}
 	return m
 }
@@ -87,8 +86,6 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
 // jwtKey returns a function that stores a credential's secret if it has one, and returns the option that verifies
 // its tokens.
 func (c *converter) jwtKey(u *consumer, o *object, encoded bool) (key func() option, problem string) {
-	o.ignore("consumer", "secret", "rsa_public_key", "algorithm")
-	defer o.finish()
 	algorithm := cmp.Or(o.text("algorithm"), "HS256")
 	minimum, symmetric := map[string]int{"HS256": 32, "HS384": 48, "HS512": 64}[algorithm]
 	if !symmetric {

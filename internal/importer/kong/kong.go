@@ -21,14 +21,14 @@ import (
 
 // Options configure [Convert].
 type Options struct {
-	// File is the name of the file, for errors.
-	File string
 	// Namespace is the namespace of the resources.
 	Namespace string
 	// Getenv returns the value of a variable, or "".
 	Getenv func(name string) string
 	// MaxPasswords limits the basic-auth passwords, because hashing each is slow by design. Default: no limit.
 	MaxPasswords int
+	// DenyByDefault marks the routes without a guard as public, and the caddy steps that are guards.
+	DenyByDefault bool
 
 	// passwordHashes has the stored bcrypt hashes by user name. One that still matches is reused, so that repeating
 	// an import changes nothing.
@@ -40,7 +40,7 @@ type Severity int
 
 // The severities, in ascending order.
 const (
-	// Differs marks a setting that works differently, or that belongs in the Caddyfile.
+	// Differs marks a remark: a default of Kong that works differently, or a setting that belongs in the Caddyfile.
 	Differs Severity = iota
 	// Omitted marks a setting that was not converted. Leaving it out admits no additional client.
 	Omitted
@@ -50,7 +50,7 @@ const (
 
 // Finding is a difference between the file and the resources.
 type Finding struct {
-	Line     int
+	Position
 	Severity Severity
 	Problem  string
 	// Routes are the routes that respond 501 because of it.
@@ -79,8 +79,8 @@ type Result struct {
 	Objects []resource.Object
 	// Findings are sorted by line.
 	Findings []*Finding
-	// Lines has the line that each resource comes from.
-	Lines map[resource.Key]int
+	// Positions says where each resource comes from.
+	Positions map[resource.Object]Position
 
 	sources map[resource.Key]string // the variable that holds the whole value of a key or secret
 }
@@ -100,14 +100,19 @@ type converter struct {
 	*Result
 	entities
 
-	variables []variable
-	errs      []*manifest.Error
-	failed    map[place]bool
-	found     map[place]*Finding
-	names     map[resource.Key]int // how often each name was requested
-	secrets   map[string]string    // names by value
-	modules   map[string]string    // names by source
-	hashes    map[[2]string]string // by user name and password
+	offsets       []Position // for each file, the number of lines before it
+	variables     []variable
+	rendered      map[string]string // the variables of decK's templates, by value
+	renderedLines map[int]bool
+	headers       *consumerHeaders
+
+	errs    []*manifest.Error
+	failed  map[place]bool
+	found   map[place]*Finding
+	names   map[resource.Key]int // how often each name was requested
+	secrets map[string]string    // names by value
+	modules map[string]string    // names by source
+	hashes  map[[2]string]string // by user name and password
 }
 
 // place identifies an error or a finding, which is reported once however many routes it affects.
@@ -123,8 +128,8 @@ func Detect(text []byte) bool {
 	if !bytes.Contains(text, []byte("_format_version")) {
 		return false
 	}
-	c := newConverter(Options{})
-	root, err := c.parse(text)
+	c := newConverter(Options{Getenv: func(string) string { return "" }})
+	root, _, err := c.parse(text, 0)
 	if err != nil {
 		return versionKey.Match(text)
 	}
@@ -134,28 +139,25 @@ func Detect(text []byte) bool {
 func newConverter(options Options) *converter {
 	return &converter{
 		Options: options,
-		Result:  &Result{Lines: map[resource.Key]int{}, sources: map[resource.Key]string{}},
+		Result:  &Result{Positions: map[resource.Object]Position{}, sources: map[resource.Key]string{}},
 		failed:  map[place]bool{}, found: map[place]*Finding{}, names: map[resource.Key]int{},
+		rendered: map[string]string{}, renderedLines: map[int]bool{},
 		secrets: map[string]string{}, modules: map[string]string{}, hashes: map[[2]string]string{},
 	}
 }
 
-// Convert converts a file in YAML or JSON. The error joins a [*manifest.Error] for each problem.
-func Convert(text []byte, options Options) (*Result, error) {
+// Convert converts one or more files in YAML or JSON. The error joins a [*manifest.Error] for each problem.
+func Convert(files []File, options Options) (*Result, error) {
 	c := newConverter(options)
-	root, err := c.parse(text)
+	all, err := c.read(files)
 	if err != nil {
-		located, ok := errors.AsType[*manifest.Error](err)
-		if !ok {
-			located = &manifest.Error{Err: err}
-		}
-		located.File = c.File
-		return nil, located
+		return nil, err
 	}
-	c.load(c.object("the file", root))
+	c.load(all)
 	if c.errs == nil {
 		c.convertConsumers()
 		c.convertRoutes()
+		c.reportUnusedPlugins()
 	}
 	if c.errs == nil {
 		c.validate()
@@ -164,13 +166,19 @@ func Convert(text []byte, options Options) (*Result, error) {
 		return nil, c.joinErrors()
 	}
 	slices.SortStableFunc(c.Findings, func(a, b *Finding) int { return cmp.Compare(a.Line, b.Line) })
+	for _, f := range c.Findings {
+		f.Position = c.position(f.Line)
+	}
+	for obj, at := range c.Positions {
+		c.Positions[obj] = c.position(at.Line)
+	}
 	return c.Result, nil
 }
 
 func (c *converter) validate() {
 	for _, obj := range c.Objects {
 		if err := obj.Validate(); err != nil {
-			c.fail(c.Lines[obj.Key()], "%s %s: %s", obj.Key().Kind, obj.Key().Name, strings.ReplaceAll(err.Error(), "\n", "; "))
+			c.fail(c.Positions[obj].Line, "%s %s: %s", obj.Key().Kind, obj.Key().Name, strings.ReplaceAll(err.Error(), "\n", "; "))
 		}
 	}
 }
@@ -180,7 +188,8 @@ func (c *converter) joinErrors() error {
 	slices.SortStableFunc(c.errs, func(a, b *manifest.Error) int { return cmp.Compare(a.Line, b.Line) })
 	var errs []error
 	for _, err := range c.errs[:min(len(c.errs), shown)] {
-		errs = append(errs, err)
+		at := c.position(err.Line)
+		errs = append(errs, &manifest.Error{File: at.File, Line: at.Line, Err: err.Err})
 	}
 	if len(c.errs) > shown {
 		errs = append(errs, fmt.Errorf("and %d more errors", len(c.errs)-shown))
@@ -192,7 +201,7 @@ func (c *converter) joinErrors() error {
 func (c *converter) fail(line int, format string, args ...any) {
 	if at := (place{line, fmt.Sprintf(format, args...)}); !c.failed[at] {
 		c.failed[at] = true
-		c.errs = append(c.errs, &manifest.Error{File: c.File, Line: line, Err: errors.New(at.text)})
+		c.errs = append(c.errs, &manifest.Error{Line: line, Err: errors.New(at.text)})
 	}
 }
 
@@ -200,7 +209,7 @@ func (c *converter) fail(line int, format string, args ...any) {
 func (c *converter) report(severity Severity, line int, format string, args ...any) *Finding {
 	at := place{line, fmt.Sprintf(format, args...)}
 	if c.found[at] == nil {
-		c.found[at] = &Finding{Line: line, Severity: severity, Problem: at.text}
+		c.found[at] = &Finding{Position: Position{Line: line}, Severity: severity, Problem: at.text}
 		c.Findings = append(c.Findings, c.found[at])
 	}
 	return c.found[at]
@@ -208,7 +217,7 @@ func (c *converter) report(severity Severity, line int, format string, args ...a
 
 func (c *converter) add(line int, obj resource.Object) {
 	c.Objects = append(c.Objects, obj)
-	c.Lines[obj.Key()] = line
+	c.Positions[obj] = Position{Line: line}
 }
 
 var notInNames = regexp.MustCompile(`[^A-Za-z0-9._-]+`)

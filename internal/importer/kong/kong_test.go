@@ -23,12 +23,14 @@ var environment = map[string]string{
 }
 
 func options() kong.Options {
-	return kong.Options{File: "kong.yml", Namespace: "default", Getenv: func(name string) string { return environment[name] }}
+	return kong.Options{Namespace: "default", Getenv: func(name string) string { return environment[name] }}
 }
+
+func file(text string) []kong.File { return []kong.File{{Name: "kong.yml", Content: []byte(text)}} }
 
 func convert(t *testing.T, text string) *kong.Result {
 	t.Helper()
-	result, err := kong.Convert([]byte(text), options())
+	result, err := kong.Convert(file(text), options())
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
@@ -57,7 +59,7 @@ func routes(result *kong.Result) (all []string) {
 	return all
 }
 
-// steps describes the steps that a route runs, with those of its service.
+// steps describes the steps that a route runs, with those of its service. It leaves out those that every route has.
 func steps(result *kong.Result, name string) (all []string) {
 	holders := map[string]resource.PolicyHolder{}
 	for _, obj := range result.Objects {
@@ -73,6 +75,9 @@ func steps(result *kong.Result, name string) (all []string) {
 	for _, s := range list {
 		text := string(s.Options)
 		_ = json.Unmarshal(s.Options, &text)
+		if text == "request_header -X-Forwarded-Prefix" || strings.HasPrefix(text, "request_header X-Real-IP") {
+			continue
+		}
 		line := strings.TrimSpace(s.Policy + s.Module + " " + text)
 		if s.When != "" {
 			line += " when " + s.When
@@ -162,7 +167,7 @@ func TestPriority(t *testing.T) {
 
 func TestPluginPrecedenceAndOrder(t *testing.T) {
 	result := convert(t, version+`
-consumers: [{username: ada}, {username: bob}, {id: c3, username: eve}]
+consumers: [{username: ada}, {username: bob}, {username: eve}]
 services:
 - name: s
   url: http://up
@@ -175,7 +180,7 @@ plugins:
 - {name: rate-limiting, config: {minute: 1}}
 - {name: rate-limiting, route: own, consumer: ada, config: {hour: 5}}
 - {name: rate-limiting, route: own, consumer: bob, config: {hour: 5}}
-- {name: rate-limiting, consumer: {id: c3}, config: {hour: 6}}
+- {name: rate-limiting, consumer: {username: eve}, config: {hour: 6}}
 - {name: cors, route: own}
 - {name: oauth2, protocols: [tcp]}
 `)
@@ -225,7 +230,7 @@ upstreams:
   host_header: inner.example
   targets: [{target: "a:81", weight: 50}, {target: b, weight: 20}, {target: "c:81", weight: 0}]
   healthchecks:
-    active: {http_path: /up, healthy: {interval: 5, successes: 2}, unhealthy: {http_failures: 3}}
+    active: {type: https, http_path: /up, healthy: {interval: 5, successes: 2}, unhealthy: {http_failures: 3}}
     passive: {unhealthy: {http_failures: 4}}
 targets: [{upstream: pool, target: "d:443", weight: 10}]
 services:
@@ -238,10 +243,10 @@ services:
 			Name: "pooled", Namespace: "default", URLs: []string{"https://a:81/v1", "https://b:8000/v1", "https://d/v1"},
 			ConnectTimeout: 250e6, RequestTimeout: 5e9, TLSSkipVerify: true,
 			Proxy: json.RawMessage(`{"load_balancing":{"selection_policy":{"policy":"weighted_round_robin","weights":[5,2,1]}},` +
-				`"health_checks":{"active":{"uri":"/up","interval":"5s","timeout":"1s","fails":3,"passes":2},` +
-				`"passive":{"fail_duration":"30s","max_fails":4,"unhealthy_status":[429,500,503]}},"headers":{"request":{"set":{"Host":["inner.example"]}}}}`),
+				`"health_checks":{"active":{"uri":"/up","interval":"5s","timeout":"1s","fails":3,"passes":2,` +
+				`"headers":{"Host":["inner.example"]}}},"headers":{"request":{"set":{"Host":["inner.example"]}}}}`),
 		},
-		&resource.Service{Name: "grpc", Namespace: "default", URLs: []string{"h2c://g:9000"}, Retries: 3, RequestTimeout: 5e9},
+		&resource.Service{Name: "grpc", Namespace: "default", URLs: []string{"h2c://g:9000"}, Retries: 5, ConnectTimeout: 60e9, RequestTimeout: 5e9},
 	}
 	got, _ := json.Marshal(result.Objects)
 	wanted, _ := json.Marshal(want)
@@ -254,14 +259,14 @@ func TestFindings(t *testing.T) {
 	for plugin, want := range map[string]string{
 		`{name: oauth2}`: "not converted: plugin oauth2 has no equivalent and may be a guard; route r responds 501",
 		`{name: key-auth, config: {identity_realms: [x]}}`:                              "identity_realms has no equivalent and may restrict requests or responses; route r responds 501",
-		`{name: key-auth, condition: "x"}`:                                              "condition has no equivalent; route r responds 501",
-		`{name: cors, consumer_group: gold}`:                                            "consumer group, which has no equivalent; route r responds 501",
+		`{name: key-auth, condition: "x"}`:                                              "condition has no equivalent and may restrict requests or responses; route r responds 501",
+		`{name: cors, consumer_group: gold}`:                                            "consumer_group has no equivalent and may restrict requests or responses; route r responds 501",
 		`{name: jwt, config: {maximum_expiration: 60}}`:                                 "maximum_expiration has no equivalent and may restrict requests or responses; route r responds 501",
 		`{name: pre-function, config: {access: [kong.log(1)]}}`:                         "Lua in the phase access may be a guard; rewrite it as a module; route r responds 501",
 		`{name: post-function, config: {header_filter: [kong.response.exit(403)]}}`:     "header_filter may be a guard; rewrite it as a module; route r responds 501",
 		`{name: post-function, config: {log: [kong.log(1)]}}`:                           "not converted: plugin post-function: Lua in the phase log; rewrite it as a module\n",
 		`{name: response-transformer, config: {remove: {json: [password]}}}`:            "json has no equivalent and may restrict requests or responses; route r responds 501",
-		`{name: response-transformer, config: {add: {json: ["a:b"]}}}`:                  "add: json has no equivalent\n",
+		`{name: response-transformer, config: {add: {json: ["a:b"]}}}`:                  "add.json has no equivalent\n",
 		`{name: request-transformer, config: {add: {headers: ["a:$(shared.x)"]}}}`:      "too complex; rewrite it as a module; route r responds 501",
 		`{name: request-transformer, config: {replace: {uri: "/$(uri_captures.nil)"}}}`: "and no query; route r responds 501",
 		`{name: request-transformer, config: {replace: {uri: "/${id}"}}}`:               "write $(uri_captures.id); route r responds 501",
@@ -291,6 +296,7 @@ func TestErrors(t *testing.T) {
 		version + "routes: [{paths: [/], service: x}]":   `kong.yml:2: route: service refers to "x", but the file has no such service`,
 		version + "plugins: [{name: jwt, route: x}]":     `kong.yml:2: plugin jwt: route refers to "x", but the file has no such route`,
 		version + "services: [{url: 'http://$MISSING'}]": "kong.yml:2: the environment variable MISSING is not set",
+		withRoutes("{name: r, hosts: [a b]}"):            "kong.yml:6: route r: hosts must be",
 		withRoutes("{name: r}"):                          "kong.yml:6: route r: paths or one of",
 		withRoutes("{name: r, paths: /a}"):               "kong.yml:6: route r: paths must be a list",
 		withRoutes("{name: r, expression: '(a =='}"):     "kong.yml:6: route r: expression cannot be parsed",
@@ -305,7 +311,7 @@ func TestErrors(t *testing.T) {
 		if !kong.Detect([]byte(text)) {
 			t.Errorf("not detected:\n%s", text)
 		}
-		if result, err := kong.Convert([]byte(text), options()); result != nil || !strings.HasPrefix(err.Error(), want) {
+		if result, err := kong.Convert(file(text), options()); result != nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%s\ngot %v, want %s", text, err, want)
 		}
 	}
@@ -338,8 +344,61 @@ consumers:
 	if all, _ := json.Marshal(result.Objects); !strings.Contains(string(all), `"http://orders:8080/v1"`) || strings.Count(string(all), `"hash"`) != 1 || !strings.Contains(string(all), hash) {
 		t.Errorf("%s", all)
 	}
-	if got := findings(result); got != "12: a key of consumer ada is left out, because the environment variable optional is not set\n" {
+	if got := findings(result); got != "12: not converted: a key of consumer ada is left out, because the environment variable optional is not set\n" {
 		t.Error(got)
+	}
+}
+
+// As in decK, a value is part of the YAML. Findings keep the lines of the file, and errors show no value.
+func TestVariablesWithStructure(t *testing.T) {
+	const head = version + "routes: [{name: r, paths: [/]}]\nplugins:\n- name: key-auth\n- name: acl\n  config:\n    "
+	const tail, deck = "\n- name: prometheus\n", `${{ env "DECK_A" }}`
+	with := func(value string) kong.Options {
+		return kong.Options{Namespace: "default", Getenv: func(string) string { return value }}
+	}
+	want := convert(t, head+"deny: [a, b]"+tail)
+	for _, c := range [][2]string{
+		{"deny: [" + deck + "]", "a, b"}, {"deny: " + deck, `["a", "b"]`}, {`deny: ["` + deck + `"]`, `a", "b`},
+		{`${{ env "DECK_A" | indent 4 }}`, "deny:\n- a\n- b\n"}, {"deny: [${A}]", "a,'b'"},
+	} {
+		got, err := kong.Convert(file(head+c[0]+tail), with(c[1]))
+		if err != nil || !cmp.Equal(steps(got, "r"), steps(want, "r")) || findings(got) != findings(want) {
+			t.Errorf("%q: %v, %v", c, got, err)
+		}
+	}
+	if _, err := kong.Convert(file(head+"deny: "+deck+tail), with("*hidden")); err == nil || strings.Contains(err.Error(), "hidden") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestSharedConfigurationIsMergedDeeply(t *testing.T) {
+	result := convert(t, withRoutes("{name: r, paths: [/], plugins: [{name: response-transformer, _config: a, config: {remove: {headers: [X]}}}]}")+
+		"_plugin_configs: {a: {remove: {json: [password]}}}")
+	if got := findings(result); !strings.HasPrefix(got, "7: not converted: plugin response-transformer: remove.json") {
+		t.Error(got)
+	}
+}
+
+func TestPublicRouteTakesRequests(t *testing.T) {
+	for path, want := range map[string]bool{"~/u$": false, "~/u/[^/]+/x$": false, "~/u/[a-z]+$": true} {
+		got := findings(convert(t, withRoutes("{paths: ['"+path+"'], regex_priority: 1}", "{paths: ['~/u/[^/]+$'], plugins: [{name: key-auth}]}")))
+		if strings.Contains(got, "takes requests") != want {
+			t.Errorf("%s: %s", path, got)
+		}
+	}
+}
+
+func TestPublic(t *testing.T) {
+	deny := options()
+	deny.DenyByDefault = true
+	for plugin, want := range map[string]bool{
+		"cors": true, "key-auth": false, "jwt": false, "opa": false, "request-termination": false, "key-auth, config: {anonymous: guest}": true,
+		"ip-restriction, config: {deny: ['::1']}": true, "ip-restriction, config: {allow: ['::1']}": false,
+	} {
+		result, err := kong.Convert(file(withRoutes("{paths: [/], plugins: [{name: "+plugin+"}]}")+"consumers: [{username: guest}]"), deny)
+		if err != nil || result.Objects[len(result.Objects)-1].(*resource.Route).Public != want {
+			t.Errorf("%s: public should be %v; error: %v", plugin, want, err)
+		}
 	}
 }
 
@@ -415,7 +474,7 @@ func TestPasswordHashesAreReused(t *testing.T) {
 		}
 	}
 	for text, same := range map[string]bool{withSecrets: true, strings.Replace(withSecrets, "hidden-password", "another", 1): false} {
-		second, err := kong.Convert([]byte(text), again)
+		second, err := kong.Convert(file(text), again)
 		if err != nil || cmp.Equal(steps(first, "a"), steps(second, "a")) != same {
 			t.Errorf("the steps should be the same: %v; error: %v", same, err)
 		}
@@ -428,7 +487,7 @@ func BenchmarkConvert(b *testing.B) {
 		for i := range n / 2 {
 			all = append(all, fmt.Sprintf("{paths: [/api/%d/], plugins: [{name: key-auth}]}", i), fmt.Sprintf("{hosts: [h%d.example], paths: [/app]}", i))
 		}
-		text := []byte(withRoutes(all...))
+		text := file(withRoutes(all...))
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			for b.Loop() {
 				if _, err := kong.Convert(text, options()); err != nil {
@@ -445,7 +504,7 @@ func TestMaxPasswords(t *testing.T) {
 	text := `{_format_version: "3.0", services: [{url: "http://a", routes: [{paths: [/a]}]}], plugins: [{name: basic-auth}], consumers: [
 		{username: a, basicauth_credentials: [{username: a, password: one}]},
 		{username: b, basicauth_credentials: [{username: b, password: two}]}]}`
-	if _, err := kong.Convert([]byte(text), limited); err == nil || !strings.Contains(err.Error(), "more than 1 basic-auth passwords") {
+	if _, err := kong.Convert(file(text), limited); err == nil || !strings.Contains(err.Error(), "more than 1 basic-auth passwords") {
 		t.Errorf("got %v", err)
 	}
 }

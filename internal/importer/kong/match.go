@@ -68,11 +68,6 @@ func (c *converter) matches(ch *chain) (all []*match) {
 	if base.rank.criteria == 0 {
 		r.invalid("paths", "or one of hosts, methods, headers and snis is required")
 	}
-	for _, name := range []string{"sources", "destinations"} {
-		if r.has(name) {
-			base.inexact = c.report(Blocked, r.line(name), "%s: %s has no equivalent", r.what, name)
-		}
-	}
 	for _, path := range r.texts("paths") {
 		m := base
 		m.readPath(path)
@@ -112,7 +107,7 @@ func (m *match) readHosts() {
 			r.invalid("hosts", "must be host names, such as api.example.com or *.example.com")
 		}
 		if hostPort.MatchString(host) {
-			r.c.report(Differs, r.line("hosts"), "%s: hosts match on every port", r.what)
+			r.c.report(Omitted, r.line("hosts"), "%s: a port in hosts has no equivalent; they match on every port", r.what)
 		}
 		if host = strings.ToLower(hostPort.ReplaceAllString(host, "")); !slices.Contains(m.hosts, host) {
 			m.hosts = append(m.hosts, host)

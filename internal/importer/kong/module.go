@@ -20,6 +20,9 @@ function secret(name: string): string {
 }
 `
 
+// repairQuery encodes what would hide a parameter from the edits. Kong encodes the whole query again.
+const repairQuery = `ctx.request().query = query.toString().replace(/^\?|;|%(?![0-9a-f]{2})/gi, encodeURIComponent);`
+
 // transformerModule adds a step with a generated module that applies edits to a request.
 func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 	owner := "global" // the names must not collide with those that another file brings into the namespace
@@ -51,7 +54,7 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 		}
 		statements = append(statements, fmt.Sprintf(map[string]string{
 			"remove":  "%[1]s.del(%[2]s);",
-			"rename":  "if (%[1]s.has(%[2]s)) { const value = %[1]s.get(%[2]s)!; %[1]s.del(%[2]s); %[1]s.set(%[3]s, value); }",
+			"rename":  "if (%[1]s.has(%[2]s)) { const all = %[1]s.values(%[2]s); %[1]s.del(%[2]s); %[1]s.del(%[3]s); for (const v of all) %[1]s.add(%[3]s, v); }",
 			"replace": "if (%[1]s.has(%[2]s)) %[1]s.set(%[2]s, %[3]s);",
 			"add":     "if (!%[1]s.has(%[2]s)) %[1]s.set(%[2]s, %[3]s);",
 			"append":  "%[1]s.add(%[2]s, %[3]s);",
@@ -64,6 +67,9 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 		values[i] = fmt.Sprintf("const value%d = %s;", i+1, code)
 	}
 	body := strings.Join(slices.Concat(values, statements), "\n  ")
+	if slices.ContainsFunc(edits, func(e edit) bool { return e.target == "querystring" }) {
+		body = repairQuery + "\n  " + body
+	}
 	source := "// Converted from Kong's request-transformer.\n"
 	if strings.Contains(body, "secret(") {
 		source += readerSource

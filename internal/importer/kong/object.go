@@ -2,19 +2,15 @@ package kong
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
-
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// object reads a mapping. It records which fields were read, so that no other field goes unnoticed. A field that is
-// null counts as absent.
+// object reads a mapping. A field that is null counts as absent.
 type object struct {
 	c      *converter
 	what   string // names it in messages
@@ -22,7 +18,10 @@ type object struct {
 	keys   []*yaml.Node
 	values map[string]*yaml.Node
 	lines  map[string]int
-	read   map[string]bool
+
+	// These are set by account.
+	blocks  []*Finding
+	omitted []string // paths of fields
 }
 
 func resolve(node *yaml.Node) *yaml.Node {
@@ -37,7 +36,7 @@ func resolve(node *yaml.Node) *yaml.Node {
 
 // object reads a mapping, which may be nil.
 func (c *converter) object(what string, node *yaml.Node) *object {
-	o := &object{c: c, what: what, values: map[string]*yaml.Node{}, lines: map[string]int{}, read: map[string]bool{}}
+	o := &object{c: c, what: what, values: map[string]*yaml.Node{}, lines: map[string]int{}}
 	if node = resolve(node); node == nil {
 		return o
 	}
@@ -87,10 +86,7 @@ func isEmpty(node *yaml.Node) bool {
 	return node.Kind == yaml.MappingNode || node.Kind == yaml.SequenceNode && len(node.Content) == 0
 }
 
-func (o *object) node(name string) *yaml.Node {
-	o.read[name] = true
-	return o.values[name]
-}
+func (o *object) node(name string) *yaml.Node { return o.values[name] }
 
 func (o *object) has(name string) bool { return !isEmpty(o.node(name)) }
 
@@ -100,12 +96,6 @@ func (o *object) line(name string) int {
 		return line
 	}
 	return o.start
-}
-
-func (o *object) ignore(names ...string) {
-	for _, name := range names {
-		o.read[name] = true
-	}
 }
 
 func (o *object) invalid(name, problem string) {
@@ -187,7 +177,7 @@ func (o *object) items(name string) (all []*yaml.Node) {
 	}
 	for _, item := range node.Content {
 		if item = resolve(item); item != nil {
-			all = append(all, item)
+			all = append(all, o.c.spread(node, item)...)
 		}
 	}
 	return all
@@ -236,30 +226,7 @@ func (o *object) child(name string) *object {
 
 func (o *object) children(name, what string) (all []*object) {
 	for _, item := range o.items(name) {
-		child := o.c.object(what, item)
-		child.ignore("id", "tags", "created_at", "updated_at", "ws_id", "_comment", "_ignore")
-		all = append(all, child)
+		all = append(all, o.c.object(what, item))
 	}
 	return all
-}
-
-// unread returns the fields that have content and were not read.
-func (o *object) unread() (names []string) {
-	for _, key := range o.keys {
-		if !o.read[key.Value] && !isEmpty(o.values[key.Value]) {
-			names = append(names, key.Value)
-		}
-	}
-	return names
-}
-
-// finish rejects the fields that were not read, as Kong does: a misspelled one may hide a guard.
-func (o *object) finish() {
-	for _, name := range o.unread() {
-		hint := ""
-		if near := resource.Nearest(name, slices.Sorted(maps.Keys(o.read))); near != "" {
-			hint = "; did you mean " + near + "?"
-		}
-		o.c.fail(o.line(name), "%s: unknown field %.64q%s", o.what, name, hint)
-	}
 }

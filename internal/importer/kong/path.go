@@ -58,6 +58,14 @@ func unescape(path string) string {
 
 func (p pathRule) isPrefix() bool { return p.regexp == "" && !p.exact }
 
+// matches reports whether the pattern may match a path.
+func (p pathRule) matches(path string) bool {
+	if p.regexp != "" && !p.partial {
+		return regexp.MustCompile(p.regexp).MatchString(unescape(path))
+	}
+	return strings.HasPrefix(path, p.literal)
+}
+
 // plainWildcard reports whether the pattern is the literal followed by *.
 func (p pathRule) plainWildcard() bool { return p.pattern == patternEscape.Replace(p.literal)+"*" }
 

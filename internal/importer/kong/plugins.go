@@ -3,7 +3,6 @@ package kong
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -13,9 +12,8 @@ import (
 
 func convertCorrelationID(p *plugin, v *conversion) {
 	name, echo := cmp.Or(p.config.text("header_name"), "Kong-Request-ID"), p.config.flag("echo_downstream", false)
-	p.config.ignore("generator") // every ID is a UUID
 	if !headerName.MatchString(name) {
-		p.unsupported(v, false, p.config, "header_name")
+		p.unsupported(v, false, "header_name")
 		return
 	}
 	v.steps = []step{directives("request_header " + name + " {http.request.uuid}").only("{header." + name + "} == ''")}
@@ -36,21 +34,14 @@ func convertIPRestriction(p *plugin, v *conversion) {
 	if o == nil {
 		p.config.invalid("allow", "or deny is required")
 	}
-	p.config.ignore("message")
-	if p.config.integer("status", http.StatusForbidden) != http.StatusForbidden {
-		p.c.report(Differs, p.config.line("status"), "%s: rejected clients get 403", p.what)
-	}
-	v.steps = []step{{policy: "ip", options: o}}
+	v.steps = []step{{policy: "ip", options: o, guard: len(o) > 0 && o[0].name == "allow"}}
 }
 
 func convertSizeLimit(p *plugin, v *conversion) {
 	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[p.config.choice("size_unit", "megabytes", "kilobytes", "bytes")]
 	size := p.config.integer("allowed_payload_size", 128)
-	if p.config.flag("require_content_length", false) {
-		p.c.report(Differs, p.config.line("require_content_length"), "%s: Content-Length is not required; the limit also applies without it", p.what)
-	}
 	if size <= 0 { // which Caddy takes for no limit
-		p.unsupported(v, true, p.config, "allowed_payload_size")
+		p.unsupported(v, true, "allowed_payload_size")
 		return
 	}
 	v.steps = []step{directives("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
@@ -82,8 +73,10 @@ func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
 	case kind != "consumer" && kind != "credential":
 		by = "{client_ip}"
 		p.c.report(Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.what, kind)
-	case ch.identity.placeholder == headerPlaceholder:
-		by = headerPlaceholder
+	case ch.identity.placeholder == headerPlaceholder, ch.identity.placeholder != "" && p.route == nil && p.c.identifiesByHeader:
+		if by = headerPlaceholder; kind == "credential" {
+			p.c.report(Omitted, config.line("limit_by"), "%s: limit_by credential needs key-auth alone; requests count by consumer", p.what)
+		}
 	}
 	for _, window := range [][2]string{{"second", "1s"}, {"minute", "1m"}, {"hour", "1h"}, {"day", "day"}, {"month", "month"}} {
 		if !config.has(window[0]) {
@@ -96,33 +89,11 @@ func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
 		o := options{{"limit", limit}, {"window", window[1]}}.with("by", by).with("name", name)
 		v.steps = append(v.steps, step{policy: "rate-limit", options: o})
 	}
-	if config.has("year") {
-		p.unsupported(v, v.steps == nil, config, "year")
+	if v.steps == nil && config.has("year") {
+		p.unsupported(v, true, "year")
 	} else if v.steps == nil {
 		config.invalid("minute", "or another period is required")
 	}
-	if config.integer("error_code", http.StatusTooManyRequests) != http.StatusTooManyRequests {
-		p.c.report(Differs, config.line("error_code"), "%s: rejected requests get 429", p.what)
-	}
-	config.ignore("header_name", "path", "policy", "fault_tolerant", "hide_client_headers", "error_message", "sync_rate")
-	for _, key := range config.keys {
-		if strings.HasPrefix(key.Value, "redis") { // the cluster shares the counters
-			config.ignore(key.Value)
-		}
-	}
-}
-
-func convertCache(p *plugin, v *conversion) {
-	config := p.config
-	ttl := config.number("cache_ttl", 300)
-	config.ignore("strategy", "memory", "storage_ttl", "cache_control", "response_headers", "response_code", "request_method",
-		"content_type", "ignore_uri_case", "vary_query_params")
-	if config.has("vary_headers") {
-		p.c.report(Omitted, config.line("vary_headers"), "%s: vary_headers; nothing is cached until the upstream sends Vary and you add the policy cache", p.what)
-		return
-	}
-	p.c.report(Differs, p.start, "%s: responses to GET are cached by their Cache-Control, else for cache_ttl, whatever their content type", p.what)
-	v.steps = []step{{policy: "cache", options: options{{"ttl", seconds(ttl)}}}}
 }
 
 // placeholderLike matches what Caddy would expand or reject in a response body. A JSON object does not match.
@@ -137,9 +108,6 @@ func convertTermination(p *plugin, v *conversion) {
 	if message := config.text("message"); body == "" && message != "" {
 		body, contentType = string(encode(options{{"message", message}})), ""
 	}
-	if config.flag("echo", false) {
-		p.unsupported(v, false, config, "echo")
-	}
 	quotedType, ok := token(cmp.Or(contentType, "application/json"))
 	if !ok || placeholderLike.MatchString(body) {
 		p.c.report(Omitted, p.start, "%s: the body has braces that Caddy reads as a placeholder; only the status is sent", p.what)
@@ -153,11 +121,11 @@ func convertTermination(p *plugin, v *conversion) {
 	}
 	switch trigger := config.text("trigger"); {
 	case trigger == "":
-		v.responds = true
+		v.responds, s.guard = true, status >= 400
 	case headerName.MatchString(trigger):
 		s.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
 	default:
-		p.unsupported(v, true, config, "trigger")
+		p.unsupported(v, true, "trigger")
 	}
 	v.steps = []step{s}
 }
@@ -173,7 +141,7 @@ func convertRedirect(p *plugin, v *conversion) {
 		location, suffix = u.Scheme+"://"+u.Host, "{uri}"
 	}
 	if quoted, _ := token(location); quoted != location || status/100 != 3 {
-		p.unsupported(v, true, p.config, "location")
+		p.unsupported(v, true, "location")
 		return
 	}
 	v.steps, v.responds = []step{directives("redir " + location + suffix + " " + strconv.Itoa(status))}, true

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -32,7 +33,7 @@ func (c *converter) prioritize(matches []*match) {
 		var ifConditional []*match
 		for _, j := range slices.Compact(slices.Sorted(slices.Values(rivals[i]))) {
 			switch winner := ordered[j]; {
-			case m.shadowed || winner.shadowed || !overlap(winner, m):
+			case m.shadowed || winner.shadowed || !mayOverlap(winner, m):
 			case winner.rank == m.rank && !(samePattern(winner, m) && winner.path.test == m.path.test && slices.Equal(winner.conditions, m.conditions)):
 			case winner.chain == m.chain && !m.strips && m.uri == nil && !samePattern(winner, m): // either gives the same result
 			case preferred(winner, m):
@@ -98,8 +99,8 @@ func findRivals(ordered []*match) [][]int {
 	return rivals
 }
 
-// overlap reports whether a request may match both. One literal is a prefix of the other.
-func overlap(a, b *match) bool {
+// mayOverlap reports whether a request may match both. One literal is a prefix of the other.
+func mayOverlap(a, b *match) bool {
 	if a.path.exact && len(b.path.literal) > len(a.path.literal) || b.path.exact && len(a.path.literal) > len(b.path.literal) {
 		return false
 	}
@@ -109,6 +110,14 @@ func overlap(a, b *match) bool {
 	return a.hosts == nil || b.hosts == nil ||
 		slices.ContainsFunc(a.hosts, func(host string) bool { return coversHost(b.hosts, host) }) ||
 		slices.ContainsFunc(b.hosts, func(host string) bool { return coversHost(a.hosts, host) })
+}
+
+// patternsOverlap reports whether a path may match the patterns of both.
+func patternsOverlap(a, b *match) bool {
+	budget := overlap.Budget(100_000)
+	sets := [2]*overlap.Set{overlap.Path(resource.ParsePattern(a.path.pattern)), overlap.Path(resource.ParsePattern(b.path.pattern))}
+	example, found := overlap.Find(sets[0], sets[1], &budget, func(string) *overlap.Set { return nil })
+	return budget.Exhausted() || found && a.path.matches(example) && b.path.matches(example)
 }
 
 func coversHost(hosts []string, host string) bool {
@@ -197,7 +206,7 @@ func (c *converter) yield(m, winner *match) {
 		c.report(Differs, m.route.start, "%s is left out for %s, because route %s matches the same requests; Kong would use either", m.route.what, m.path.pattern, winner.route.name)
 	case m.shadowed:
 		c.report(Differs, m.route.start, "%s is left out for %s, because route %s takes all its requests in Kong", m.route.what, m.path.pattern, winner.route.name)
-	case m.guarded && !winner.guarded:
+	case m.guarded && !winner.guarded && patternsOverlap(m, winner):
 		c.report(Differs, m.route.start, "route %s has no guard and takes requests from the guarded %s, as in Kong", winner.route.name, m.route.what)
 	}
 }

@@ -21,7 +21,6 @@ type output struct {
 func (c *converter) convertRoutes() {
 	var matches []*match
 	for _, r := range c.routes {
-		r.ignore("request_buffering", "response_buffering", "regex_priority", "priority", "protocols")
 		switch {
 		case r.service != nil && !r.service.enabled:
 			c.report(Differs, r.service.line("enabled"), "%s and its routes are left out, because it is disabled", r.service.what)
@@ -29,7 +28,6 @@ func (c *converter) convertRoutes() {
 			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.what)
 		default:
 			matches = append(matches, c.matches(c.newChain(r))...)
-			r.finish()
 		}
 	}
 	if c.errs != nil {
@@ -63,7 +61,7 @@ func (c *converter) convertRoutes() {
 	}
 	for _, s := range c.services {
 		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
-			s.variant(s.path)
+			s.variant(s.path, false)
 		}
 		for _, v := range s.variants {
 			v.hoist()
@@ -90,11 +88,11 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 		if problem != nil {
 			blocks = append(blocks, problem)
 		}
-		v = r.service.variant(path)
+		v = r.service.variant(path, m.preserveHost)
 		out.Service, out.PreserveHost = v.Name, m.preserveHost
 	case !m.responds:
 		c.report(Differs, r.start, "%s has no upstream and responds 503, as in Kong", r.what)
-		out.steps = append(out.steps, directives("error 503"))
+		out.steps = append(out.steps, guardStep("error 503"))
 	}
 	if len(out.steps) >= resource.MaxSteps || len(encode(out.steps)) > resource.MaxUseSize-1024 {
 		blocks, out.steps = append(blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.what)), nil
@@ -102,18 +100,26 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 	if blocks != nil {
 		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blocks))
 	}
+	open := m.openPreflights && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
+	out.Public = c.DenyByDefault && blocks == nil && (open || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard }))
+	for i, s := range out.steps {
+		out.steps[i].guard = s.guard && s.policy == "caddy" && c.DenyByDefault // the server knows the other policies
+	}
 	return out, v, blocks
 }
 
 // blockingStep returns the first step of a route that must not serve requests. Removing it leaves the converted rest.
 func (c *converter) blockingStep(blocks []*Finding) step {
 	var lines []int
+	file := c.position(blocks[0].Line).File
 	for _, f := range blocks {
-		lines = append(lines, f.Line)
+		if at := c.position(f.Line); at.File == file {
+			lines = append(lines, at.Line)
+		}
 	}
 	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
 	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(lines[:min(len(lines), 10)]), "[]"), " ", ", ")
-	s := directives(fmt.Sprintf(`error "not converted from %s, line %s" 501`, notInNames.ReplaceAllString(filepath.Base(c.File), "-"), list))
+	s := guardStep(fmt.Sprintf(`error "not converted from %s, line %s" 501`, notInNames.ReplaceAllString(filepath.Base(file), "-"), list))
 	s.local = true
 	return s
 }
@@ -122,13 +128,12 @@ func (c *converter) blockingStep(blocks []*Finding) step {
 func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 	r, rule, base := m.route, m.path, m.route.service.path
 	strips := m.strips && (rule.test != "" || m.concatenates)
-	if strips && rule.regexp == "" && rule.literal != "/" {
-		if prefix, ok := token(patternEscape.Replace(rule.literal)); ok {
-			s := directives("request_header X-Forwarded-Prefix " + prefix)
-			s.local = true
-			out.steps = slices.Insert(out.steps, 0, s)
-		}
+	s := directives("request_header -X-Forwarded-Prefix")
+	if prefix, ok := token(patternEscape.Replace(rule.literal)); ok && strips && rule.regexp == "" && rule.literal != "/" {
+		s = directives("request_header X-Forwarded-Prefix " + prefix)
+		s.local = true
 	}
+	out.steps = slices.Insert(out.steps, 0, s)
 	switch {
 	case m.uri != nil:
 		if !out.replaceURI(rule, m.uri.text) {

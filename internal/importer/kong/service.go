@@ -29,8 +29,9 @@ type service struct {
 
 type variant struct {
 	*resource.Service
-	path   string
-	routes []*output
+	path         string
+	preserveHost bool
+	routes       []*output
 }
 
 var schemes = map[string]string{
@@ -39,11 +40,12 @@ var schemes = map[string]string{
 }
 
 func (c *converter) loadService(o *object) {
-	o.merge(c.defaults.node("service"))
+	o.inherit(c.defaults.node("service"))
 	s := &service{object: o}
 	s.name = c.rename("service", o.text("name"), o.start)
 	o.what = "service " + s.name
 	s.enabled = o.flag("enabled", true)
+	o.account("service")
 	s.readAddress()
 	s.readSettings()
 	c.register("service", s, o, "name")
@@ -102,17 +104,18 @@ func (s *service) readSettings() {
 	milliseconds := func(n int) resource.Duration {
 		return resource.Duration(time.Duration(min(n, math.MaxInt32)) * time.Millisecond)
 	}
-	s.settings.Retries = min(s.integer("retries", 3), resource.MaxRetries)
+	if s.settings.Retries = s.integer("retries", 5); s.settings.Retries > resource.MaxRetries {
+		s.settings.Retries = resource.MaxRetries
+		s.c.report(Omitted, s.line("retries"), "%s: retries above %d", s.what, resource.MaxRetries)
+	}
 	s.settings.RequestTimeout = milliseconds(s.integer("read_timeout", defaultTimeout))
-	if n := s.integer("connect_timeout", defaultTimeout); n != defaultTimeout {
-		s.settings.ConnectTimeout = milliseconds(n)
+	s.settings.ConnectTimeout = milliseconds(s.integer("connect_timeout", defaultTimeout))
+	if n := s.integer("write_timeout", defaultTimeout); n != defaultTimeout && milliseconds(n) != s.settings.RequestTimeout {
+		s.c.report(Omitted, s.line("write_timeout"), "%s: write_timeout differs from read_timeout, which also limits uploads here", s.what)
 	}
 	s.settings.TLSSkipVerify = !s.flag("tls_verify", true) && s.scheme == "https"
-	s.ignore("write_timeout", "tls_verify_depth") // requestTimeout also limits a stalled upload
-	for _, name := range []string{"ca_certificates", "tls_sans"} {
-		if s.has(name) {
-			s.c.report(Omitted, s.line(name), "%s: %s; the upstream is verified with the system's CAs until proxy.transport.tls is set", s.what, name)
-		}
+	if u := s.c.upstreams[s.host]; u != nil {
+		s.blocks = append(s.blocks, u.blocks...)
 	}
 	if cert, ok := referBy[*object](s.object, "client_certificate", "certificate"); ok {
 		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
@@ -128,12 +131,14 @@ func (s *service) addresses() []string {
 	return []string{net.JoinHostPort(s.host, strconv.Itoa(s.port))}
 }
 
-// variant returns the resource whose URLs have a path.
-func (s *service) variant(path string) *variant {
-	if i := slices.IndexFunc(s.variants, func(v *variant) bool { return v.path == path }); i >= 0 {
+// variant returns the resource whose URLs have a path. With preserveHost, it lacks the upstream's host_header.
+func (s *service) variant(path string, preserveHost bool) *variant {
+	u := s.c.upstreams[s.host]
+	preserveHost = preserveHost && u != nil && u.has("host_header")
+	if i := slices.IndexFunc(s.variants, func(v *variant) bool { return v.path == path && v.preserveHost == preserveHost }); i >= 0 {
 		return s.variants[i]
 	}
-	v := &variant{Service: new(s.settings), path: path}
+	v := &variant{Service: new(s.settings), path: path, preserveHost: preserveHost}
 	v.Name, v.Namespace = s.name, s.c.Namespace
 	if len(s.variants) > 0 {
 		v.Name = s.c.name("service", s.name)
@@ -141,8 +146,8 @@ func (s *service) variant(path string) *variant {
 	for _, address := range s.addresses() {
 		v.URLs = append(v.URLs, s.scheme+"://"+strings.TrimSuffix(address, ":"+strconv.Itoa(defaultPort(s.scheme)))+path)
 	}
-	if u := s.c.upstreams[s.host]; u != nil {
-		v.Proxy = u.proxy()
+	if u != nil {
+		v.Proxy = u.proxy(s.scheme, preserveHost)
 	}
 	s.variants = append(s.variants, v)
 	s.c.add(s.start, v.Service)

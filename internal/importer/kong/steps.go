@@ -52,12 +52,13 @@ type step struct {
 	policy  string
 	options any
 	when    string
+	guard   bool // whether it admits only some clients
 	local   bool // whether it belongs on the route, even if the other routes of the service have it too
 }
 
 // MarshalJSON implements [json.Marshaler].
 func (s step) MarshalJSON() ([]byte, error) {
-	return options{{s.policy, s.options}}.with("when", s.when).MarshalJSON()
+	return options{{s.policy, s.options}}.with("when", s.when).with("guard", s.guard).MarshalJSON()
 }
 
 // directives returns a caddy step.
@@ -67,6 +68,13 @@ func directives(lines ...string) step {
 		text += "\n"
 	}
 	return step{policy: "caddy", options: text}
+}
+
+// guardStep returns a caddy step that is a guard.
+func guardStep(lines ...string) step {
+	s := directives(lines...)
+	s.guard = true
+	return s
 }
 
 // only adds a condition to a step.

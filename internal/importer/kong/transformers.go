@@ -25,13 +25,14 @@ func (e edit) secret() bool {
 	return e.action != "remove" && e.action != "rename" && (e.value.external || sensitiveName.MatchString(e.name))
 }
 
-// readEdits reads the entries for some targets, and reports those for others, such as the body.
+// readEdits reads the entries for some targets.
 func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
 	for _, action := range actions {
 		section := p.config.child(action)
 		for _, target := range targets {
 			for _, node := range section.scalars(target) {
 				e := edit{action: action, target: target, value: template{p.c.require(node), node.Line}}
+				e.value.external = e.value.external || p.c.hasRendered(node)
 				name, value, _ := strings.Cut(e.value.text, ":")
 				e.name, e.value.text = strings.TrimSpace(name), strings.TrimLeft(value, ":")
 				if target == "headers" || action == "rename" {
@@ -49,11 +50,6 @@ func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
 		}
 		if action == "replace" && slices.Contains(targets, "querystring") {
 			readURI(p, v, section)
-		}
-		section.ignore("json_types")
-		for _, name := range section.unread() {
-			// Removing or overwriting a field can keep a client from setting or reading it.
-			p.unsupported(v, action != "add" && action != "append", section, name)
 		}
 	}
 	return edits
@@ -138,11 +134,11 @@ func convertResponseTransformer(p *plugin, v *conversion) {
 	for _, e := range readEdits(p, v, "headers") {
 		value, ok := token(e.value.text)
 		switch {
-		case e.action == "remove":
+		case e.action == "remove" || e.action == "rename":
 			lines = append(lines, "header -"+e.name)
-		case e.action == "rename" || !ok:
+		case !ok:
 			p.c.report(Omitted, e.value.line, "%s: this entry for the header %s has no equivalent", p.what, e.name)
-			if e.action == "rename" || e.action == "replace" { // the upstream's value stays hidden
+			if e.action == "replace" { // the upstream's value stays hidden
 				lines = append(lines, "header -"+e.name)
 			}
 		case e.action == "replace":

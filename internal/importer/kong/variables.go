@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"regexp"
 	"strconv"
 	"strings"
@@ -18,35 +19,128 @@ type variable struct {
 	name       string // empty for a template that is not supported
 	fallback   string
 	hasDefault bool
+	pipeline   []string // the commands of a decK template, of which the first stands for env
 }
 
-// Variables are replaced by markers before parsing, and by their values when a scalar is read. That keeps line
-// numbers, keeps values out of syntax errors, and requires no variable that only a comment mentions.
+// Apart from decK's templates, variables are replaced by markers before parsing, and by their values when a scalar is
+// read. So a value can have any characters, and a variable that is never read may be unset.
 const markerStart, markerEnd = "\ue000", "\ue001"
 
 var (
-	reference = regexp.MustCompile(`\$\{\{[^}\n]*\}\}|\$?\$(?:\{([A-Za-z_]\w*)(?:(:?[-?])([^}\n]*))?\}|([A-Z_][A-Z0-9_]*)\b)`)
-	deckEnv   = regexp.MustCompile(`^\$\{\{-?\s*env\s+\\?"(\w+)\\?"\s*(?:\|\s*(?:toBool|toInt|toFloat|indent\s+\d+)\s*)*-?\}\}$`)
-	marker    = regexp.MustCompile(markerStart + `(\d+)` + markerEnd)
+	reference  = regexp.MustCompile(`\$\{\{[^}\n]*\}\}|\$?\$(?:\{([A-Za-z_]\w*)(?:(:?[-?])([^}\n]*))?\}|([A-Z_][A-Z0-9_]*)\b)`)
+	deckEnv    = regexp.MustCompile(`^\$\{\{-?\s*env\s+\\?["\x60](\w+)\\?["\x60]\s*((?:\|\s*(?:toBool|toInt|toFloat|indent\s+\d{1,3})\s*)*)-?\}\}$`)
+	hasContent = regexp.MustCompile(`(?m)^\s*[^\s#]`)
+	marker     = regexp.MustCompile(markerStart + `(\d+)` + markerEnd)
 	// lowerCase is a variable only as a whole value. Within a string, it is more likely a literal.
 	lowerCase = regexp.MustCompile(`^\$(\$?)([A-Z_][A-Z0-9_]*[a-z]\w*|[a-z]\w*)$`)
 	vaultEnv  = regexp.MustCompile(`^\{vault://env/([\w-]+)\}$`)
 )
 
-// parse returns the root of the only document in a text.
-func (c *converter) parse(text []byte) (*yaml.Node, error) {
-	text = reference.ReplaceAllFunc(text, func(found []byte) []byte {
-		if bytes.HasPrefix(found, []byte("$$")) {
-			return found[1:]
+// parse returns the root of the only document in a text, and the number of its lines. Nodes have the lines of the text
+// before substitution, plus offset.
+func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, err error) {
+	var rendered, marked []byte // with and without the values of decK's templates
+	origins := []int{0}         // for each line of rendered
+	for line := range bytes.Lines(text) {
+		lines++
+		plain := reference.ReplaceAllFunc(line, c.mark)
+		if line = plain; hasContent.Match(line) {
+			line = marker.ReplaceAllFunc(line, func(found []byte) []byte { return c.render(found, offset+lines) })
 		}
-		m := reference.FindStringSubmatch(string(found))
-		v := variable{name: cmp.Or(m[1], m[4]), fallback: m[3], hasDefault: strings.HasSuffix(m[2], "-")}
-		if deck := deckEnv.FindSubmatch(found); deck != nil {
-			v.name = string(deck[1])
+		rendered, marked = append(rendered, line...), append(marked, plain...)
+		for range bytes.Lines(line) {
+			origins = append(origins, lines)
 		}
-		c.variables = append(c.variables, v)
-		return []byte(markerStart + strconv.Itoa(len(c.variables)-1) + markerEnd)
-	})
+	}
+	origin := func(line int) int { return origins[min(line, len(origins)-1)] }
+	if root, err = parseYAML(rendered); err == nil {
+		renumber(root, func(line int) int { return offset + origin(line) })
+		return root, lines, nil
+	}
+	if _, err := parseYAML(marked); err != nil {
+		return nil, 0, err
+	}
+	hidden := &manifest.Error{Err: errors.New("the value of a variable makes the YAML invalid; check its quotes and indentation")} // err may quote it
+	if located, ok := errors.AsType[*manifest.Error](err); ok {
+		hidden.Line = origin(located.Line)
+	}
+	return nil, 0, hidden
+}
+
+func renumber(node *yaml.Node, to func(line int) int) {
+	node.Line = to(node.Line)
+	for _, child := range node.Content {
+		renumber(child, to)
+	}
+}
+
+// mark returns the marker for a reference.
+func (c *converter) mark(found []byte) []byte {
+	if bytes.HasPrefix(found, []byte("$$")) {
+		return found[1:]
+	}
+	m := reference.FindStringSubmatch(string(found))
+	v := variable{name: cmp.Or(m[1], m[4]), fallback: m[3], hasDefault: strings.HasSuffix(m[2], "-")}
+	if deck := deckEnv.FindStringSubmatch(string(found)); deck != nil {
+		v.name, v.pipeline = deck[1], strings.Split(deck[2], "|")
+	}
+	c.variables = append(c.variables, v)
+	return []byte(markerStart + strconv.Itoa(len(c.variables)-1) + markerEnd)
+}
+
+// render replaces the marker of a decK template whose variable is set. As in decK, the value becomes part of the YAML.
+func (c *converter) render(found []byte, line int) []byte {
+	i, err := strconv.Atoi(strings.Trim(string(found), markerStart+markerEnd))
+	if err != nil || i >= len(c.variables) || c.variables[i].pipeline == nil || c.Getenv(c.variables[i].name) == "" {
+		return found
+	}
+	v := c.variables[i]
+	value := c.Getenv(v.name)
+	c.rendered[value], c.renderedLines[line] = v.name, true
+	for _, command := range v.pipeline[1:] {
+		switch words := strings.Fields(command); words[0] {
+		case "toBool":
+			if flag, err := strconv.ParseBool(value); err == nil {
+				value = strconv.FormatBool(flag)
+			}
+		case "indent":
+			n, _ := strconv.Atoi(words[1]) // see deckEnv
+			value = strings.ReplaceAll(value, "\n", "\n"+strings.Repeat(" ", n))
+		}
+	}
+	return []byte(value)
+}
+
+// spread returns the elements that an item of a list stands for. In [$NAMES], there can be several, as after envsubst.
+func (c *converter) spread(list, item *yaml.Node) []*yaml.Node {
+	if list.Style&yaml.FlowStyle == 0 || item.Kind != yaml.ScalarNode || item.Style != 0 {
+		return []*yaml.Node{item}
+	}
+	e := c.expand(item)
+	if !e.external || e.unset != "" || !strings.ContainsAny(e.text, `,"'`) {
+		return []*yaml.Node{item}
+	}
+	parsed, err := parseYAML([]byte("[" + e.text + "]"))
+	if err != nil {
+		c.fail(item.Line, "the value of a variable is not a valid part of a list; if it is one element, put the variable in quotes")
+		return nil
+	}
+	c.renderedLines[item.Line] = true
+	renumber(parsed, func(int) int { return item.Line })
+	return parsed.Content
+}
+
+// hasRendered reports whether a scalar may contain the value of a variable that was replaced before parsing.
+func (c *converter) hasRendered(node *yaml.Node) bool {
+	for value := range c.rendered {
+		if strings.Contains(node.Value, strings.TrimSpace(value)) { // also on a later line of the scalar
+			return true
+		}
+	}
+	return c.renderedLines[node.Line]
+}
+
+func parseYAML(text []byte) (*yaml.Node, error) {
 	// This explains syntax errors, rejects duplicate keys, and bounds nesting and the expansion of aliases.
 	data, err := manifest.JSON(text)
 	if err != nil {
@@ -71,6 +165,9 @@ type expanded struct {
 }
 
 func (c *converter) expand(node *yaml.Node) (e expanded) {
+	if name := c.rendered[node.Value]; name != "" && c.renderedLines[node.Line] && !strings.HasPrefix(node.Value, "{vault://") {
+		return expanded{text: node.Value, variable: name}
+	}
 	name := ""
 	if m := vaultEnv.FindStringSubmatch(node.Value); m != nil {
 		name = strings.ToUpper(strings.ReplaceAll(m[1], "-", "_"))

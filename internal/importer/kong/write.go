@@ -17,9 +17,9 @@ import (
 // ResourceFile is the name of the file that refers to all other [Result.Files].
 const ResourceFile = "resources.yaml"
 
-// File is a file of a written result.
+// File is a file to convert, or one of a written result.
 type File struct {
-	// Name is relative and has slashes.
+	// Name is relative and has slashes, in a result.
 	Name    string
 	Content []byte
 	// Secret marks a file that only its owner may read.
@@ -130,6 +130,8 @@ func (l *layout) step(s *yaml.Node) {
 	switch {
 	case options.Value == clearIdentity:
 		policy = "drop-identity-headers"
+	case options.Value == forwardedHeaders:
+		policy = "forwarded-headers"
 	case len(text) < shortLine*2/3 || !slices.Contains([]string{"cors", "jwt", "auth"}, policy):
 		return
 	}

@@ -125,6 +125,9 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 			case media == urlEncoded || encoding.Style != "" || encoding.Explode != nil:
 				_, style = r.style(source{place: s.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property)
 			}
+			if encoding.AllowReserved && media == urlEncoded {
+				style = merged(style, object{"allow_reserved": true})
+			}
 			if style != nil {
 				c.styles["body."+name] = style
 			}

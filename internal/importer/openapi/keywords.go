@@ -25,6 +25,9 @@ var (
 	}
 )
 
+// timeOfDay stands for the format time before version 3.1, which does not define it. Generators mean a time that needs no zone.
+const timeOfDay = `^([01]\d|2[0-3]):[0-5]\d(:([0-5]\d|60)(\.\d+)?)?([Zz]|[+-]([01]\d|2[0-3]):[0-5]\d)?$`
+
 // assertion copies a keyword that has no subschemas. If it cannot be checked, it returns the reason.
 func (r *reader) assertion(keyword string, from, to object) (problem string) {
 	value := from[keyword]
@@ -47,6 +50,8 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		switch {
 		case slices.Contains(annotatingFormats, text):
 			return ""
+		case text == "time" && !r.siblings:
+			keyword, value = "pattern", timeOfDay // the schema's own pattern comes later, and replaces it
 		case text != "binary" && !slices.Contains(checkedFormats, text):
 			return "it is an unknown format"
 		}

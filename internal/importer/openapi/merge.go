@@ -1,8 +1,8 @@
 package openapi
 
 import (
+	"cmp"
 	"encoding/json"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,31 +13,47 @@ import (
 // step is an element of a list use.
 type step = map[string]json.RawMessage
 
-// Merge replaces imported routes by those that the namespace has for the same requests. Only their first validate step
-// follows the description, and those without authentication get the imported steps for it. Merge reports whether any
-// imported route exists already.
-func (f *Found) Merge(existing []*resource.Route) (again bool) {
+// Merge replaces imported routes by those that the namespace has for the same requests. Their first validate step follows
+// the description, and so does their authentication unless the user has edited it. The resources that follows selects can
+// also lose their authentication, or get another service. Merge reports whether any route exists already.
+func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) bool) (again bool) {
 	byClaim, taken := map[string]*resource.Route{}, names{}
-	byName := map[string]*resource.Route{}
+	byName, byPath := map[string]*resource.Route{}, map[string]*resource.Route{}
 	for _, route := range existing {
 		taken[route.Name], byName[route.Name] = 1, route
+		byPath[route.Methods[0]+route.Paths[0]] = route
 		for _, claim := range route.Claims() {
 			byClaim[claim.Token] = route
 		}
 	}
-	used := map[string]bool{}
+	used, matched := map[string]bool{}, map[*resource.Route]bool{}
 	for _, route := range f.Routes {
+		matched[byClaim[route.Claims()[0].Token]] = true
 		used[route.Name] = taken[route.Name] > 0
 		taken[route.Name] = 1
 	}
 	for i, route := range f.Routes {
 		claims, place := route.Claims(), "paths."+route.Paths[0]
 		old := byClaim[claims[0].Token]
-		if named := byName[route.Name]; old == nil && named != nil && slices.Equal(named.Paths, route.Paths) && slices.Equal(named.Methods, route.Methods) {
+		if named := byName[route.Name]; old == nil && named != nil && !matched[named] && slices.Equal(named.Paths, route.Paths) && slices.Equal(named.Methods, route.Methods) {
 			old = named // it has got hosts or when since; a second route would lack those and its guards
+		}
+		owned := old != nil && follows(old.Key())
+		if old == nil && route.When != "" { // a new variant must not lead around the steps of the route that has its requests
+			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
+			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
+				old, owned = new(*base), follows(base.Key())
+				if old.Name, old.When = route.Name, route.When; used[route.Name] {
+					old.Name = taken.unique(route.Name)
+				}
+				if base.When != "" && !variantCondition.MatchString(base.When) {
+					old.When += " && (" + base.When + ")"
+				}
+			}
 		}
 		switch {
 		case old == nil:
+			route.Tags = withDigest(route.Tags, guardsOf(route.Use))
 			if used[route.Name] {
 				earlier := byName[route.Name]
 				route.Name = taken.unique(route.Name)
@@ -50,15 +66,36 @@ func (f *Found) Merge(existing []*resource.Route) (again bool) {
 			}
 		case len(old.Methods) > 1 || old.AnyMethod() || len(old.Paths) > 1 && !slices.Equal(old.Paths, route.Paths):
 			f.Warnings = append(f.Warnings, Warning{place, "is skipped, because the route " + old.Name + " also covers other paths or methods"})
-			f.Routes[i] = nil
+			f.Routes[i], f.Incomplete, f.Kept = nil, f.Incomplete || guardsOf(route.Use) != nil, append(f.Kept, old.Key())
 		default:
 			merged := *old
-			merged.Use = f.withAuthentication(place, withValidate(old.Use, withParameterNames(route, old.Paths[0])), route.Use)
-			f.Routes[i], again = &merged, true
+			if owned && follows(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
+				merged.Service = route.Service
+			}
+			f.Routes[i], again = f.update(place, merged, route, owned), true
 		}
 	}
 	f.Routes = slices.DeleteFunc(f.Routes, func(r *resource.Route) bool { return r == nil })
 	return again
+}
+
+// variantCondition matches the conditions that separateVariants writes.
+var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |!\(|\))+$`)
+
+// update returns an existing route with the changes of the description.
+func (f *Found) update(place string, route resource.Route, imported *resource.Route, follows bool) *resource.Route {
+	route.Use = withValidate(encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))), withParameterNames(imported, route.Paths[0]))
+	if route.When == "" || variantCondition.MatchString(route.When) && f.hasQuery[imported] {
+		route.When = imported.When
+	}
+	if route.Service != imported.Service && imported.Service != f.Service.Name {
+		f.Warnings = append(f.Warnings, Warning{place, "has its own server, but its route keeps the service " + route.Service})
+	}
+	if f.open[&route] = f.open[imported]; !f.open[imported] && slices.Contains(route.Tags, publicTag) {
+		route.Public, route.Tags = false, slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool { return tag == publicTag })
+	}
+	f.updateGuards(place, &route, guardsOf(imported.Use), follows)
+	return &route
 }
 
 // withParameterNames returns the steps of an imported route with the names that an existing route's pattern has for the
@@ -151,43 +188,4 @@ func withValidate(use, imported json.RawMessage) json.RawMessage {
 		return nil
 	}
 	return encode(steps)
-}
-
-// withAuthentication adds the imported authentication steps to a list that has none. It never changes or removes one.
-func (f *Found) withAuthentication(place string, use, imported json.RawMessage) json.RawMessage {
-	steps, fresh := stepsOf(use), stepsOf(withValidate(imported, nil))
-	if fresh == nil {
-		return use
-	}
-	guards := []string{"key-auth", "jwt", "auth", "oidc"}
-	if fresh[0]["caddy"] != nil { // the step that responds 501, which the user may have replaced with one of these
-		guards = append(guards, "caddy", "module")
-	}
-	if indexOf(steps, guards...) < 0 {
-		at := 0
-		for at < len(steps) && (steps[at]["cors"] != nil || steps[at]["ip"] != nil) { // those come first
-			at++
-		}
-		return encode(slices.Insert(steps, at, fresh...))
-	}
-	for _, want := range fresh {
-		if !slices.ContainsFunc(steps, func(s step) bool { return includes(s, want) }) {
-			f.Warnings = append(f.Warnings, Warning{place, "keeps the authentication of its existing route, which differs from the document"})
-			break
-		}
-	}
-	return use
-}
-
-// includes reports whether a step always runs, and has at least the options of another.
-func includes(have, want step) bool {
-	for policy, options := range want {
-		for name, data := range optionsOf(options) {
-			a, _ := decode(optionsOf(have[policy])[name])
-			if b, _ := decode(data); !reflect.DeepEqual(a, b) {
-				return false
-			}
-		}
-	}
-	return have["when"] == nil
 }

@@ -20,7 +20,7 @@ func TestMerge(t *testing.T) {
 	both := &resource.Route{Name: "put-orders-id", Namespace: "default", Paths: []string{"/v1/orders/{n}", "/x"}, Methods: []string{"PUT"}}
 	other := &resource.Route{Name: "post-orders", Namespace: "default", Paths: []string{"/else"}, Methods: []string{"POST"}}
 	fresh := string(found.Routes[0].Use)
-	found.Merge([]*resource.Route{mine, both, other})
+	found.Merge([]*resource.Route{mine, both, other}, never)
 	want := *mine
 	want.Use = json.RawMessage(`[{"ip":{"deny":"192.0.2.1"}},` + strings.TrimSuffix(strings.TrimPrefix(fresh, "["), "}]") + `,"when":"method('GET')"},{"module":"a<b"}]`)
 	if len(found.Routes) != 2 || found.Routes[1].Name != "post-orders-2" {
@@ -46,8 +46,8 @@ func TestMergeSteps(t *testing.T) {
 		route := func(use string) []*resource.Route {
 			return []*resource.Route{{Name: "a", Paths: []string{"/a"}, Methods: []string{"GET"}, Use: jsonOf(t, use)}}
 		}
-		found := &Found{Routes: route(tt.imported)}
-		found.Merge(route(tt.old))
+		found := &Found{Routes: route(tt.imported), open: map[*resource.Route]bool{}}
+		found.Merge(route(tt.old), never)
 		checkUse(t, tt.old, found, tt.want, tt.warning)
 	}
 }
@@ -56,7 +56,7 @@ func TestMergeKeepsHosts(t *testing.T) {
 	found := read(t, "3.1.0", `paths: {/a: {get: {}}}`)
 	limited := *found.Routes[0]
 	limited.Hosts = []string{"a.test"}
-	found.Merge([]*resource.Route{&limited})
+	found.Merge([]*resource.Route{&limited}, never)
 	if diff := cmp.Diff([]*resource.Route{&limited}, found.Routes); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -68,11 +68,11 @@ func TestMergeChangedPaths(t *testing.T) {
 		return read(t, "3.1.0", `paths: {"`+path+`/{`+name+`}": {get: {operationId: get, parameters: [{name: `+name+`, in: path, required: true, schema: {type: integer}}]}}}`)
 	}
 	stored, renamed, moved := describe("/items", "id").Routes, describe("/items", "item_id"), describe("/v2/items", "id")
-	renamed.Merge(stored)
+	renamed.Merge(stored, never)
 	if diff := cmp.Diff(stored, renamed.Routes); diff != "" || !strings.Contains(string(stored[0].Use), `"id"`) {
 		t.Errorf("%s (-stored +merged):\n%s", stored[0].Use, diff)
 	}
-	moved.Merge(stored)
+	moved.Merge(stored, never)
 	if last := moved.Warnings[len(moved.Warnings)-1]; !strings.Contains(last.Problem, "gets the new route get-2, without the steps of get") {
 		t.Errorf("got %v", last)
 	}

@@ -32,8 +32,8 @@ type source struct {
 
 // The fields of objects that the library reads, each with a value of its type, and those that do not matter for requests.
 var (
-	parameterFields = map[string]any{"name": "", "in": "", "required": false, "style": "", "explode": false, "allowEmptyValue": false}
-	encodingFields  = map[string]any{"contentType": "", "style": "", "explode": false}
+	parameterFields = map[string]any{"name": "", "in": "", "required": false, "style": "", "explode": false, "allowEmptyValue": false, "allowReserved": false}
+	encodingFields  = map[string]any{"contentType": "", "style": "", "explode": false, "allowReserved": false}
 	schemeFields    = map[string]any{"type": "", "name": "", "in": "", "scheme": "", "bearerFormat": "", "openIdConnectUrl": ""}
 
 	otherOperationFields = []string{
@@ -83,7 +83,7 @@ func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
 	return s, ok
 }
 
-// head returns the model of the servers and the security of a description.
+// head returns the model of the security of a description, and of the server of Swagger 2.0.
 func (r *reader) head(root node) (*openapi3.T, error) {
 	schemes, from := object{}, root.member("components").member("securitySchemes")
 	if r.swagger {
@@ -102,7 +102,7 @@ func (r *reader) head(root node) (*openapi3.T, error) {
 	if !r.swagger {
 		doc := new(openapi3.T)
 		return doc, json.Unmarshal(encode(object{
-			"servers": r.servers(root.member("servers")), "security": security, "components": object{"securitySchemes": schemes},
+			"security": security, "components": object{"securitySchemes": schemes},
 		}), doc)
 	}
 	outline := r.pick(root, object{"host": "", "basePath": ""})
@@ -119,17 +119,6 @@ func (r *reader) head(root node) (*openapi3.T, error) {
 		return nil, err
 	}
 	return openapi2conv.ToV3(&old)
-}
-
-func (r *reader) servers(list node) (servers []object) {
-	for _, server := range list.items() {
-		variables := object{}
-		for name := range server.member("variables").object() {
-			variables[name] = object{"default": fmt.Sprint(server.member("variables").member(name).member("default").value)}
-		}
-		servers = append(servers, object{"url": server.member("url").text(), "variables": variables})
-	}
-	return servers
 }
 
 // texts returns the strings in a list.

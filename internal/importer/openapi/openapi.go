@@ -3,12 +3,10 @@
 package openapi
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -25,6 +23,8 @@ type Options struct {
 	Name string
 	// Load returns a referenced file as JSON. The path has slashes, and is relative to the directory of the main file.
 	Load func(path string) (json.RawMessage, error)
+	// Service is an existing service for all routes. Default: one for each server.
+	Service string
 	// Security turns security requirements into authentication steps.
 	Security bool
 	// Issuer and Audience are the options of jwt steps. Without Issuer, only openIdConnect schemes have one.
@@ -35,12 +35,20 @@ type Options struct {
 type Found struct {
 	// Service leads to the first server. It has no URLs if the description names no host.
 	Service *resource.Service
+	// Others lead to the other hosts that paths and operations have.
+	Others []*resource.Service
 	// Routes have one method each, and are in the order of their paths.
 	Routes []*resource.Route
+	// Kept are the existing routes that Merge has left as they are, although they serve operations.
+	Kept []resource.Key
 	// Warnings say what is not checked or not imported.
 	Warnings []Warning
-	// Incomplete is true if an operation has no route, or one that responds 501.
+	// Incomplete is true if an operation has no route or one that responds 501, or if an extension is not converted.
 	Incomplete bool
+
+	secured  bool                     // Options.Security
+	open     map[*resource.Route]bool // those that admit everyone on purpose
+	hasQuery map[*resource.Route]bool // those with a query in their path template
 }
 
 // Warning is about one place of a description.
@@ -62,11 +70,16 @@ type reader struct {
 	sources  []source
 	schemas  schemas
 
-	found    *Found
-	names    names
-	claimed  map[string]*resource.Route
-	reported map[Warning]bool
-	errs     []error
+	origin, base string            // of the description's own server
+	services     map[string]string // names by origin
+	serviceNames names
+
+	found      *Found
+	candidates []candidate
+	names      names
+	claimed    map[string]*resource.Route
+	reported   map[Warning]bool
+	errs       []error
 }
 
 // Read reads a description that has been converted to JSON.
@@ -78,7 +91,9 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	}
 	r := &reader{
 		options: options, files: map[string]file{"": {root: value}},
-		found: &Found{}, names: names{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
+		found:    &Found{secured: options.Security, open: map[*resource.Route]bool{}, hasQuery: map[*resource.Route]bool{}},
+		services: map[string]string{}, serviceNames: names{},
+		names: names{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
 	}
 	switch version := fmt.Sprint(root.member("openapi").value); {
 	case strings.HasPrefix(version, "3."):
@@ -96,8 +111,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 		return nil, fmt.Errorf("security is invalid: %w", err)
 	}
 	r.indexSchemas(root)
-	r.found.Service = &resource.Service{Name: nameOf(root.member("info").member("title").text(), "api"), Namespace: options.Namespace, Retries: 3}
-	base := r.server()
+	r.mainServer(root)
 	paths := root.member("paths")
 	if paths.member("$ref").value != nil {
 		paths = r.follow(paths, false)
@@ -106,15 +120,19 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 		r.reject("paths", "is missing or empty, so there is nothing to import")
 	}
 	if root.member("x-ms-paths").value != nil {
-		r.warn("x-ms-paths", "is not imported")
+		r.skip("x-ms-paths", "is not imported")
 	}
 	for _, path := range slices.Sorted(maps.Keys(paths.object())) {
 		switch {
 		case strings.HasPrefix(path, "/"):
-			r.path(base+path, path, paths.member(path))
+			r.path(path, paths.member(path))
 		case !strings.HasPrefix(path, "x-"):
 			r.reject("paths."+path, "must begin with /")
 		}
+	}
+	r.separateVariants()
+	for _, c := range r.candidates {
+		r.claim(c.place, c.Route)
 	}
 	return r.found, errors.Join(r.errs...)
 }
@@ -132,31 +150,7 @@ func (r *reader) warn(place, problem string) {
 	}
 }
 
-// server gives the service the URL of the first server, and returns its path.
-func (r *reader) server() (base string) {
-	if len(r.doc.Servers) == 0 {
-		return ""
-	}
-	if len(r.doc.Servers) > 1 {
-		r.warn("servers[1]", "is not used, only the first server is")
-	}
-	text := r.doc.Servers[0].URL
-	for name, variable := range r.doc.Servers[0].Variables {
-		text = strings.ReplaceAll(text, "{"+name+"}", variable.Default)
-	}
-	if u, err := url.Parse(text); err == nil {
-		if base = u.Path; u.Host != "" {
-			r.found.Service.URLs = []string{cmp.Or(u.Scheme, "https") + "://" + u.Host}
-		}
-	} else {
-		r.warn("servers[0].url", "is not a valid URL")
-		_, text, _ = strings.Cut(text, "//")
-		_, base, _ = strings.Cut(text, "/")
-	}
-	return strings.TrimSuffix("/"+strings.Trim(base, "/"), "/")
-}
-
-func (r *reader) path(template, path string, n node) {
+func (r *reader) path(path string, n node) {
 	item := r.follow(n, false)
 	// Fields beside $ref take precedence.
 	field := func(name string) node {
@@ -178,28 +172,21 @@ func (r *reader) path(template, path string, n node) {
 		if op.value == nil {
 			continue
 		}
-		for _, servers := range []node{field("servers"), op.member("servers")} {
-			if servers.value != nil {
-				r.warn(servers.place, "is not used, only the first server of the document is")
-			}
-		}
 		place := n.member(method).place
 		model, err := r.operation(op, field("parameters"))
 		if err != nil {
 			r.reject(place, "is invalid: "+err.Error())
 			continue
 		}
-		r.route(place, template, method, nameOf(model.OperationID, nameOf(method+path, method)), model)
+		name := nameOf(model.OperationID, nameOf(method+path, method))
+		service, base := r.serverOf(op.member("servers"), field("servers"))
+		route := &resource.Route{Name: r.names.unique(name), Namespace: r.options.Namespace, Service: service, Methods: []string{strings.ToUpper(method)}}
+		r.route(place, base+path, route, model, r.accessOf(op, n, item, field(method)))
 	}
 }
 
-func (r *reader) route(place, template, method, name string, op *openapi3.Operation) {
-	route := &resource.Route{
-		Name: r.names.unique(name), Namespace: r.options.Namespace, Service: r.found.Service.Name, Methods: []string{strings.ToUpper(method)},
-	}
-	if withoutQuery(template) != template {
-		r.warn(place, "has a query in its path, which is not checked")
-	}
+// route completes the route of an operation.
+func (r *reader) route(place, template string, route *resource.Route, op *openapi3.Operation, a access) {
 	var checked map[string]bool
 	route.Paths, checked = r.patterns(template, op)
 	if err := route.Validate(); err != nil {
@@ -207,6 +194,9 @@ func (r *reader) route(place, template, method, name string, op *openapi3.Operat
 		return
 	}
 	steps, credentials := r.authentication(place, op)
+	if r.found.open[route] = a.open; a.closed {
+		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
+	}
 	if options := r.validate(place, op, checked, credentials); options != nil {
 		steps = append(steps, object{"validate": options})
 	}
@@ -217,6 +207,12 @@ func (r *reader) route(place, template, method, name string, op *openapi3.Operat
 		r.warn(place, "is not checked: "+err.Error())
 		route.Use = withValidate(encode(steps), nil)
 	}
+	query, _, _ := strings.Cut(strings.TrimPrefix(template[len(withoutQuery(template)):], "?"), "#")
+	r.candidates, r.found.hasQuery[route] = append(r.candidates, candidate{route, place, query}), query != ""
+}
+
+// claim adds a route, unless another one has its requests.
+func (r *reader) claim(place string, route *resource.Route) {
 	claims := route.Claims()
 	if first := r.claimed[claims[0].Token]; first != nil {
 		r.share(place, first, route)
@@ -243,6 +239,9 @@ func (r *reader) share(place string, first, second *resource.Route) {
 		r.claimed[second.Claims()[0].Token], second.Paths = second, second.Paths[:1]
 		r.found.Routes = append(r.found.Routes, second)
 		return
+	}
+	if r.found.open[first] = r.found.open[first] && r.found.open[second]; first.Service != second.Service {
+		r.skip(place, "matches the same requests as an operation of another server, which gets them")
 	}
 	if string(first.Use) == string(second.Use) {
 		return

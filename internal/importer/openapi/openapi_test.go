@@ -260,7 +260,7 @@ func TestPaths(t *testing.T) {
 		`"/{proxy+}": {get: {}}`:                                "[/*]",
 		`"/{id}/{id}": {get: {}}`:                               "[/{id}/{id-2}]",
 		`"/{y:[0-9]{4}}/{m}": {get: {}}`:                        "[/{y:[0-9]{4}}/{m}]",
-		`"/a#one": {get: {}}, "/a?two": {get: {}}`:              "[/a]",
+		`"/a#one": {get: {}}, "/a#two": {get: {}}`:              "[/a]",
 	} {
 		got := ""
 		for _, route := range read(t, "3.1.0", "paths: {"+paths+"}").Routes {
@@ -292,7 +292,7 @@ func BenchmarkImport(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				found.Merge(found.Routes)
+				found.Merge(found.Routes, never)
 			}
 		})
 	}

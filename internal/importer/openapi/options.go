@@ -81,6 +81,9 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	if p.AllowEmptyValue && option == "query" && (style != nil || !anyString(schema)) {
 		style = merged(style, object{"allow_empty": true})
 	}
+	if p.AllowReserved && option == "query" {
+		style = merged(style, object{"allow_reserved": true})
+	}
 	if style != nil {
 		c.styles[option+"."+name] = style
 	}
@@ -178,7 +181,7 @@ func (r *reader) assemble(place string, c *checks, dialect bool) json.RawMessage
 }
 
 // dialectKeywords need the option openapi. Alternatives do because a subtype may include the schema that lists it, and
-// URIs because the option checks them more strictly.
+// URIs because older servers check them more strictly with it.
 var dialectKeywords = []string{
 	`"nullable":`, `"readOnly":`, `"discriminator":`, `"pattern`, `"oneOf":`, `"anyOf":`, `"allOf":`, `"format":"uri`, `"format":"iri`,
 }

@@ -50,7 +50,7 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 		steps, used = alternatives[0], alternatives[0]
 	default:
 		r.skip(place, "responds 501: no policy can enforce its security requirements; replace the first step of its route")
-		steps = []object{{"caddy": `error "the security scheme was not imported" 501`}}
+		steps = []object{{"caddy": closedByScheme}}
 	}
 	credentials = map[string]bool{}
 	for _, step := range used {

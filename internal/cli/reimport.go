@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// importTarget is the namespace that files are imported into.
+type importTarget struct {
+	*reimport.Import
+	client    *adminclient.Client
+	namespace *resource.Namespace
+	exists    bool
+	stored    []resource.Object
+}
+
+func newNamespace(name string) *resource.Namespace {
+	return &resource.Namespace{Name: name, StrictPaths: true, Errors: resource.ErrorsJSON}
+}
+
+// readTarget reads a namespace, which may not exist, and its resources of some kinds.
+func readTarget(ctx context.Context, client *adminclient.Client, name string, kinds ...string) (*importTarget, error) {
+	t := &importTarget{client: client, namespace: newNamespace(name)}
+	data, err := client.Get(ctx, t.namespace.Key())
+	if resource.CodeOf(err) == resource.NotFound {
+		return t, nil
+	}
+	t.namespace, t.exists = new(resource.Namespace), true
+	if err := cmp.Or(err, json.Unmarshal(data, t.namespace)); err != nil {
+		return nil, err
+	}
+	for _, kind := range kinds {
+		err := eachOf(ctx, client, resource.MustKind(kind), name, func(data json.RawMessage) error {
+			obj, err := decodeValid(resource.MustKind(kind), data)
+			if err != nil {
+				return err
+			}
+			t.stored = append(t.stored, obj)
+			return json.Unmarshal(data, obj.Metadata())
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+// identify finds the resources of earlier imports. The source of an import is its first argument with that one's directory.
+func (t *importTarget) identify(ctx context.Context, format, file string, imported []resource.Object) error {
+	path, err := filepath.Abs(file)
+	if err != nil {
+		return err
+	}
+	source := filepath.Base(filepath.Dir(path)) + "/" + filepath.Base(path)
+	if piped := file == "-" || source == "dev/stdin" || filepath.Dir(source) == "fd"; piped && len(imported) > 0 {
+		source = "stdin/" + imported[len(imported)-1].Key().Name // a pipe can carry any file
+	}
+	t.Import = reimport.New(format, source, t.stored, imported)
+	return t.Adopt(imported, func() (all []resource.Transaction, _ error) {
+		data, err := t.client.Data(ctx, adminclient.Get(url.Values{"namespace": {t.namespace.Name}, "limit": {"1000"}}, "history"))
+		if resource.CodeOf(err) == resource.NotFound { // the first release has none
+			return nil, nil
+		}
+		if err := cmp.Or(err, json.Unmarshal(data, &all)); err != nil {
+			return nil, fmt.Errorf("read the history: %w", err)
+		}
+		return slices.DeleteFunc(all, func(t resource.Transaction) bool { return t.Source != adminclient.FromCommand }), nil
+	})
+}
+
+// changedSecrets asks the server which stored secrets get another value.
+func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.Object) (map[resource.Key]bool, error) {
+	p, changed := new(plan), map[resource.Key]bool{}
+	for _, secret := range reimport.All[*resource.Secret](imported) {
+		if old, ok := t.Stored(secret.Key()).(*resource.Secret); ok {
+			probe := *secret
+			probe.Tags = old.Tags
+			p.ops = append(p.ops, adminclient.Operation{Put: &probe})
+		}
+	}
+	if p.ops == nil {
+		return changed, nil
+	}
+	if err := p.ask(ctx, t.client); err != nil {
+		return nil, err
+	}
+	for i, op := range p.ops {
+		changed[op.Put.Key()] = p.effects.Each[i].Action != adminapi.Unchanged
+	}
+	return changed, nil
+}
+
+// reconcile lists the leftovers, and returns the whole change.
+func (im *importer) reconcile(ctx context.Context, t *importTarget, imported []resource.Object) (*reimport.Plan, error) {
+	changed, err := t.changedSecrets(ctx, imported)
+	if err != nil {
+		return nil, err
+	}
+	p := t.Plan(imported, reimport.Options{Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed})
+	if !t.exists {
+		p.Put = slices.Insert(p.Put, 0, resource.Object(t.namespace))
+	}
+	im.session.warn(p.Warnings)
+	if others := t.Others(); im.prune && others != nil {
+		fmt.Fprintf(im.session.stderr, "note: --prune leaves the resources of other imports: %s\n", firstFew(others))
+	}
+	return p, nil
+}

@@ -1,0 +1,111 @@
+package cli_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// prints checks the exit code of a command and parts of its output. Those that begin with ! must be absent.
+func (sh *shell) prints(t *testing.T, line string, code int, parts ...string) {
+	t.Helper()
+	got := sh.run(t, line)
+	for _, part := range parts {
+		if text, absent := strings.CutPrefix(part, "!"); got.Code != code || strings.Contains(got.Stdout+got.Stderr, text) == absent {
+			t.Fatalf("%s: want exit code %d and %q, got %+v", line, code, part, got)
+		}
+	}
+}
+
+func (sh *shell) save(t *testing.T, name, text string) {
+	t.Helper()
+	name = filepath.Join(sh.dir, name)
+	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func shopFile(routes, keys string) string {
+	return `{_format_version: "3.0", services: [{name: shop, host: a, plugins: [{name: key-auth}], routes: [` + routes +
+		`]}], consumers: [{username: ada, keyauth_credentials: [` + keys + `]}]}`
+}
+
+func TestImportLeftovers(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.save(t, "shop/kong.yml", shopFile("{name: a, paths: [/a]}, {name: b, paths: [/b]}", "{key: old}, {key: new}"))
+	sh.save(t, "blog/kong.yml", `{_format_version: "3.0", services: [{name: blog, host: b, routes: [{paths: [/blog]}]}]}`)
+	sh.must(t, "import FILES/shop/kong.yml", "route create mine paths=/mine service=shop")
+	sh.prints(t, "import FILES/blog/kong.yml --prune", 0, "0 to delete", "other imports: shop/kong.yml")
+
+	const limited = "{name: a, paths: [/a], plugins: [{name: rate-limiting, config: {minute: 1}}]}"
+	sh.save(t, "moved.yml", shopFile(limited, "{key: new}"))
+	sh.prints(t, "import FILES/moved.yml", 0, "route default/b is left over from an earlier import, and still serves",
+		"key default/ada is left over from an earlier import, and is revoked", "route default/mine is not from this import", "!ada-2", "!blog")
+	sh.prints(t, "route get mine", 0, "key-auth", "!import:")
+	sh.prints(t, "import FILES/moved.yml", 0, "nothing to change")
+	sh.save(t, "moved.yml", shopFile(limited, "{key: newer}, {key: new}"))
+	sh.prints(t, "import FILES/moved.yml", 2, "now responds 501, because it would admit new keys", "+ key default/ada-3")
+	sh.prints(t, "import FILES/moved.yml --prune", 0, "- route default/b", "- key default/ada\n", "2 to delete")
+	sh.save(t, "shop/kong.yml", `_format_version: "3.0"`)
+	sh.prints(t, "import FILES/shop/kong.yml --prune", 0, "stays because another resource uses it", "- consumer", "!- service", "!- route default/mine")
+}
+
+// Earlier releases did not mark resources. What apply has stored in the same way is not from an import.
+func TestImportAdopts(t *testing.T) {
+	for source, want := range map[string]string{adminclient.FromCommand: "3 to delete", adminclient.FromFile: "nothing to change"} {
+		sh := newShell(t, map[string]string{"kong.yml": shopFile("{name: a, paths: [/a]}", "")})
+		client, err := adminclient.New(adminclient.Options{Address: sh.url + "/dgate", Source: source})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(client.Close)
+		_, err = client.Apply(t.Context(), []adminclient.Operation{
+			{Put: &resource.Service{Name: "shop", Namespace: "default", URLs: []string{"http://a"}, Use: json.RawMessage(`[{"key-auth":{}}]`)}},
+			{Put: &resource.Service{Name: "gone", Namespace: "default", URLs: []string{"http://b"}}},
+			{Put: &resource.Route{Name: "a", Namespace: "default", Paths: []string{"/a*"}, Service: "shop"}},
+			{Put: &resource.Route{Name: "b", Namespace: "default", Paths: []string{"/b*"}, Service: "gone"}},
+			{Put: &resource.Consumer{Name: "bob", Namespace: "default"}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		sh.must(t, "route create mine paths=/mine* service=shop", "import FILES/kong.yml")
+		sh.prints(t, "import FILES/kong.yml --prune", 0, want, "!- route default/mine")
+	}
+}
+
+func TestImportKongDirectory(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.save(t, "deck/a.yaml", `{_format_version: "3.0", services: [{name: shop, host: a, routes: [{name: r, paths: [/]}]}]}`)
+	sh.save(t, "deck/empty.yaml", "# nothing\n")
+	sh.save(t, "deck/more/b.yml", "_format_version: '3.0'\nconsumers: [{username: ada}]\nplugins:\n- {name: key-auth, config: {realm: x}}")
+	sh.prints(t, "import FILES/deck/more/b.yml --dry-run", 2, "b.yml:4: not converted: plugin key-auth applies to no route")
+	sh.prints(t, "import FILES/deck", 2, "b.yml:4: not converted: plugin key-auth: realm", "!no route")
+	sh.prints(t, "service get shop", 0, "key-auth")
+	sh.prints(t, "import FILES/deck/more FILES/deck/a.yaml --prune", 2, "nothing to change")
+	sh.save(t, "deck/old.yml", "\n_format_version: '2.1'")
+	sh.prints(t, "import FILES/deck", 1, "old.yml:2: the file: _format_version differs from that at ")
+}
+
+func TestImportOpenAPIDenyByDefault(t *testing.T) {
+	sh := newShell(t, map[string]string{"api.yml": `{openapi: 3.0.3, servers: [{url: "http://a"}], components: {securitySchemes: {k: {type: apiKey, in: header, name: K}}},
+  paths: {/open: {get: {security: []}}, /silent: {get: {}}, /secured: {get: {security: [{k: []}]}}}}`})
+	sh.must(t, "namespace create shop denyByDefault=true")
+	sh.prints(t, "import FILES/api.yml -n shop", 2, "responds 501, because the namespace has denyByDefault", "!not imported:")
+	sh.prints(t, "route get get-open -n shop", 0, `"public"`)
+	sh.prints(t, "route get get-silent -n shop", 0, `!"public"`, `" 501`)
+	sh.prints(t, "import FILES/api.yml -n shop --security --preflight", 0, "get-silent becomes public", "+ route shop/get-secured-preflight")
+	sh.prints(t, "route get get-secured -n shop", 0, `!"public"`, `!" 501`, "key-auth")
+	sh.prints(t, "import FILES/api.yml -n shop --security --preflight --strict", 0, "nothing to change")
+	sh.save(t, "api.yml", `{openapi: 3.0.3, servers: [{url: "http://b"}], paths: {/open: {get: {}}}}`)
+	sh.prints(t, "import FILES/api.yml -n shop --prune", 2, "http://a → http://b", "5 to delete")
+	sh.prints(t, "route get get-open -n shop", 0, `!"public"`)
+}

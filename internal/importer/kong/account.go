@@ -1,0 +1,105 @@
+package kong
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// field is an entry of the table fields, or a record that has some.
+type field struct {
+	row
+	covered []string
+	record  bool
+}
+
+// schemas indexes the table fields by entity and path.
+var schemas = sync.OnceValue(func() map[string]map[string]field {
+	all := map[string]map[string]field{}
+	for kind, rows := range fields {
+		if all[kind] = map[string]field{}; !strings.HasPrefix(kind, "plugin ") {
+			rows = append(slices.Clip(rows), row{class: noEffect, names: metadata})
+		}
+		for _, r := range rows {
+			for entry := range strings.FieldsSeq(r.names) {
+				path, covered, _ := strings.Cut(entry, "=")
+				all[kind][path] = field{row: r, covered: strings.Split(covered, "|")}
+				for i, char := range path {
+					if char == '.' {
+						all[kind][path[:i]] = field{record: true}
+					}
+				}
+			}
+		}
+	}
+	return all
+})
+
+// account reports each value of an entity that the table fields does not cover. The caller closes the routes that depend
+// on the entity with o.blocks.
+func (o *object) account(kind string) { o.accountRecord(kind, o, "") }
+
+func (o *object) accountRecord(kind string, record *object, prefix string) {
+	schema := schemas()[kind]
+	for _, key := range record.keys {
+		path, value := prefix+key.Value, record.values[key.Value]
+		f, known := schema[path]
+		advice := strings.TrimSuffix("; "+f.advice, "; ")
+		switch {
+		case isEmpty(value):
+		case !known || strings.Contains(key.Value, "."):
+			if hint := nearest(path, slices.Sorted(maps.Keys(schema))); hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") {
+				o.c.fail(key.Line, "%s: unknown field %.64q%s", o.what, path, hint)
+			}
+			o.blocks = append(o.blocks, o.c.report(Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses", o.what, path))
+		case f.record:
+			o.accountRecord(kind, record.child(key.Value), path+".")
+		case f.class < omitted || slices.Contains(f.covered, o.c.canonical(value)):
+		case f.class == omitted:
+			o.c.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.what, path, advice)
+			o.omitted = append(o.omitted, path)
+		default:
+			o.blocks = append(o.blocks, o.c.report(Blocked, key.Line, "%s: %s has no equivalent and may restrict requests or responses%s", o.what, path, advice))
+		}
+	}
+}
+
+func nearest(name string, known []string) string {
+	if near := resource.Nearest(name, known); near != "" {
+		return "; did you mean " + near + "?"
+	}
+	return ""
+}
+
+// booleans has the other spellings of YAML 1.1, which Kong and decK read.
+var booleans = map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}
+
+// canonical returns a value in lower case and with + for spaces. Lists and mappings are sorted, and joined by commas.
+func (c *converter) canonical(node *yaml.Node) string {
+	var parts []string
+	switch node = resolve(node); {
+	case node == nil:
+	case node.Kind == yaml.ScalarNode:
+		e := c.expand(node)
+		text := strings.ReplaceAll(strings.ToLower(e.text), " ", "+")
+		return cmp.Or(e.unset, booleans[text], text)
+	case node.Kind == yaml.SequenceNode:
+		for _, item := range node.Content {
+			parts = append(parts, c.canonical(item))
+		}
+	default:
+		for name, value := range c.object("", node).values {
+			if !isEmpty(value) {
+				parts = append(parts, name+":"+c.canonical(value))
+			}
+		}
+	}
+	slices.Sort(parts)
+	return strings.Join(parts, ",")
+}

@@ -1,0 +1,67 @@
+package kong
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// cacheRule is the response header that tells the policy cache what to store, in place of Cache-Control.
+const cacheRule = "CDN-Cache-Control"
+
+var mediaRange = regexp.MustCompile(`^(?:(?:\*|[\w.+-]+)/\*|[\w.+-]+/[\w.+-]+(?: ?; ?[\w-]+=[\w.-]+)*)$`)
+
+// convertCache stores no response that Kong would not store, and none for longer.
+func convertCache(p *plugin, v *conversion) {
+	config := p.config
+	types, statuses := config.texts("content_type"), config.integers("response_code")
+	if types == nil {
+		types = []string{"text/plain", "application/json"}
+	}
+	if statuses == nil {
+		statuses = []int{200, 301, 404}
+	}
+	var ranges, exact []string
+	for _, media := range types {
+		switch {
+		case !mediaRange.MatchString(media):
+			p.c.report(Omitted, config.line("content_type"), "%s: content_type has an unsupported entry; %s", p.what, nothingCached)
+			return
+		case strings.HasSuffix(media, "*"):
+			ranges = append(ranges, strings.TrimPrefix(media, "*/"))
+		default:
+			exact = append(exact, media)
+		}
+	}
+	if config.omitted != nil {
+		return
+	}
+	store, skip := fmt.Sprintf("%s max-age=%d", cacheRule, config.integer("cache_ttl", 300)), cacheRule+" no-store"
+	if config.flag("cache_control", false) {
+		store = "-" + cacheRule
+	}
+	rules := []string{"header >" + skip}
+	rule := func(action, header string, values ...string) {
+		lines := []string{"status " + strings.Trim(fmt.Sprint(statuses), "[]")}
+		for _, value := range values {
+			lines = append(lines, fmt.Sprintf("header %s %q", header, value))
+		}
+		if values != nil {
+			rules = append(rules, "header {\n  "+action+"\n  match {\n    "+strings.Join(lines, "\n    ")+"\n  }\n}")
+		}
+	}
+	if ranges != nil {
+		rule(store, "Content-Type", ranges...)
+		rule(skip, "Content-Type", "*;*") // Kong also compares the parameters
+	}
+	rule(store, "Content-Type", exact...)
+	rule(skip, "Cache-Control", "*private*", "*no-store*", "*no-cache*")
+	slices.Reverse(rules) // deferred directives run from last to first
+	p.c.report(Differs, p.start, "%s: requests with Authorization or a cookie and private responses are not cached, and %s is removed", p.what, cacheRule)
+	v.steps = []step{
+		directives("header -" + cacheRule),
+		{policy: "cache", options: options{}, when: "{header.Authorization} == '' && {header.Cookie} == ''"},
+		directives(rules...),
+	}
+}

@@ -1,0 +1,90 @@
+package kong
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+)
+
+// Position is a line of a file.
+type Position struct {
+	File string
+	Line int
+}
+
+// position resolves a line. During a conversion, lines are numbered through all files.
+func (c *converter) position(line int) Position {
+	i, _ := slices.BinarySearchFunc(c.offsets, line, func(p Position, line int) int { return p.Line - line })
+	before := c.offsets[max(i-1, 0)]
+	return Position{before.File, line - before.Line}
+}
+
+// where names a line in a message.
+func (c *converter) where(line int) string {
+	at := c.position(line)
+	return fmt.Sprintf("%s:%d", at.File, at.Line)
+}
+
+// read combines files as decK does: their lists are joined, and their defaults and shared configurations apply to all.
+func (c *converter) read(files []File) (*object, error) {
+	all, offset, known := c.object("the file", nil), 0, strings.Fields(topLevel)
+	for _, f := range files {
+		c.offsets = append(c.offsets, Position{f.Name, offset})
+		if len(files) > 1 && !hasContent.Match(f.Content) {
+			continue
+		}
+		root, lines, err := c.parse(f.Content, offset)
+		if err != nil {
+			located, ok := errors.AsType[*manifest.Error](err)
+			if !ok {
+				located = &manifest.Error{Err: err}
+			}
+			located.File = f.Name
+			return nil, located
+		}
+		offset += lines
+		file := c.object("the file", root)
+		for _, key := range file.keys {
+			name := key.Value
+			switch earlier, value := all.values[name], file.values[name]; {
+			case isEmpty(value):
+			case !slices.Contains(known, name):
+				c.fail(key.Line, "the file: unknown field %.64q%s", name, nearest(name, known))
+			case isEmpty(earlier) || name == "_comment":
+				all.values[name], all.lines[name] = new(*value), key.Line
+			case earlier.Kind == yaml.SequenceNode:
+				earlier.Content = append(slices.Clip(earlier.Content), file.items(name)...)
+			case earlier.Kind == yaml.MappingNode && name != "_konnect":
+				all.values[name] = c.inherited(earlier, value)
+			case c.canonical(earlier) != c.canonical(value):
+				file.invalid(name, "differs from that at "+c.where(all.line(name))+"; make them equal, or import the files separately")
+			}
+		}
+	}
+	return all, nil
+}
+
+// inherit fills in the fields that an object lacks, also within its records.
+func (o *object) inherit(defaults *yaml.Node) {
+	for name, value := range o.c.object(o.what+": its defaults", defaults).values {
+		if own := o.values[name]; own != nil && value != nil && own.Kind == yaml.MappingNode && value.Kind == yaml.MappingNode {
+			o.values[name] = o.c.inherited(own, value)
+		}
+	}
+	o.merge(defaults)
+}
+
+// inherited returns a copy of a mapping with its defaults.
+func (c *converter) inherited(own, defaults *yaml.Node) *yaml.Node {
+	o, merged := c.object("the file", own), &yaml.Node{Kind: yaml.MappingNode, Line: own.Line}
+	o.inherit(defaults)
+	for _, key := range o.keys {
+		merged.Content = append(merged.Content, key, o.values[key.Value])
+	}
+	return merged
+}

@@ -1,0 +1,93 @@
+package kong
+
+import (
+	"slices"
+	"strings"
+)
+
+// forwardedHeaders sets the headers that Kong overwrites and Caddy does not. An upstream may trust them.
+const forwardedHeaders = `request_header X-Real-IP {client_ip}
+request_header X-Forwarded-Port {http.request.local.port}
+request_header X-Forwarded-Path {http.request.orig_uri}
+request_header X-Forwarded-Path [?].* ""
+`
+
+// maxMapping bounds the directives that set one header for all consumers, in bytes. Each request runs them.
+const maxMapping = 12 << 10
+
+// consumerHeaders are the steps that describe the consumer to the upstream. They read its name in identityHeader.
+type consumerHeaders struct{ ids, groups, username []step }
+
+// describeConsumer adds those steps.
+func (ch *chain) describeConsumer(rules acl) {
+	c := ch.route.c
+	if ch.identity.placeholder == "" {
+		return
+	}
+	if c.headers == nil {
+		c.headers = &consumerHeaders{username: c.restoreUsernames(), ids: slices.Concat(
+			c.mapHeader("X-Consumer-ID", "id", func(u *consumer) string { return u.text("id") }),
+			c.mapHeader("X-Consumer-Custom-ID", "custom_id", func(u *consumer) string { return u.text("custom_id") }),
+		)}
+	}
+	if rules.sendGroups && (c.groupsDiffer || ch.identity.placeholder != userPlaceholder) { // otherwise key-auth sends the tags
+		if c.headers.groups == nil {
+			c.headers.groups = c.mapHeader("X-Consumer-Groups", aclList, func(u *consumer) string { return unescape(strings.Join(u.groups, ", ")) })
+		}
+		ch.steps = append(ch.steps, c.headers.groups...)
+	}
+	ch.steps = slices.Concat(ch.steps, c.headers.ids, c.headers.username)
+}
+
+// mapHeader returns the steps that set a header to a field of the consumer. The result is not nil.
+func (c *converter) mapHeader(header, field string, valueOf func(*consumer) string) []step {
+	var values []string
+	names, size := map[string][]string{}, 0
+	for _, u := range c.consumers {
+		text := valueOf(u)
+		if text == "" {
+			continue
+		}
+		value, ok := token(strings.ReplaceAll(text, "$", "$$"))
+		if size += len(u.name); names[value] == nil {
+			values, size = append(values, value), size+len("request_header "+header+value)
+		}
+		if !ok || text[0] == '=' || size > maxMapping {
+			c.report(Omitted, u.line(field), "%s: %s has unsupported characters, or too many consumers have it; upstreams do not get Kong's %s", u.what, field, header)
+			return []step{}
+		}
+		names[value] = append(names[value], literalRegexp(u.name))
+	}
+	if values == nil {
+		return []step{}
+	}
+	lines := []string{"request_header " + header + " =" + headerPlaceholder} // no value begins with =, so only one replacement applies
+	for _, value := range values {
+		lines = append(lines, "request_header "+header+" `^=("+strings.Join(names[value], "|")+")$` "+value)
+	}
+	return []step{directives(lines...), directives("request_header -" + header).only("{header." + header + "}.startsWith('=')")}
+}
+
+// restoreUsernames returns the step that puts the usernames that are not valid names into identityHeader. A username can
+// equal only the name of an earlier consumer, so no value is replaced twice.
+func (c *converter) restoreUsernames() []step {
+	var lines []string
+	size := 0
+	for _, u := range c.consumers {
+		username := u.text("username")
+		if username == "" || username == u.name {
+			continue
+		}
+		value, ok := token(strings.ReplaceAll(username, "$", "$$"))
+		line := "request_header " + identityHeader + " `^" + literalRegexp(u.name) + "$` " + value
+		if size += len(line); !ok || size > maxMapping {
+			c.report(Omitted, u.line("username"), "a username has unsupported characters, or too many are not valid names; %s has the consumer's name instead", identityHeader)
+			continue
+		}
+		lines, u.sent = append(lines, line), username
+	}
+	if lines == nil {
+		return nil
+	}
+	return []step{directives(lines...)}
+}

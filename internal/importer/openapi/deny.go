@@ -1,0 +1,53 @@
+package openapi
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+const (
+	// closedByScheme is the first step of a route whose security requirements have no policy.
+	closedByScheme = `error "the security scheme was not imported" 501`
+	// closedByDefault is that of a route which denyByDefault would reject. Left out, a wider route could get its requests.
+	closedByDefault = `error "the route has no guard and is not public" 501`
+	// publicTag marks a route that an import has made public.
+	publicTag = "import-public"
+)
+
+func isDirective(text string) func(step) bool {
+	return func(s step) bool { return bytes.Equal(s["caddy"], encode(text)) }
+}
+
+// HasGuard reports whether a step admits only some clients, as denyByDefault requires.
+func HasGuard(holder resource.PolicyHolder) bool {
+	return holder != nil && slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
+		options := optionsOf(s.Options)
+		return s.Guard || slices.Contains(authenticators, s.Policy) && string(options["optional"]) != "true" || s.Policy == "ip" && options["allow"] != nil
+	})
+}
+
+// DenyByDefault prepares the routes for a namespace with that setting. Of those without a guard, the ones that the
+// description leaves open become public, and the others respond 501. guarded reports whether a service or its namespace
+// has a guard; if it is nil, that is unknown, and no route is closed.
+func (f *Found) DenyByDefault(guarded func(service string) bool) {
+	for _, route := range f.Routes {
+		steps := stepsOf(route.Use)
+		for _, s := range steps {
+			if isDirective(closedByScheme)(s) || isDirective(closedByKong)(s) {
+				s["guard"] = encode(true)
+				route.Use = encode(steps)
+			}
+		}
+		switch {
+		case route.Public || HasGuard(route) || guarded != nil && guarded(route.Service):
+		case f.open[route]:
+			route.Public, route.Tags = true, append(slices.Clip(route.Tags), publicTag)
+		case guarded != nil:
+			route.Use, f.Incomplete = encode(slices.Insert(steps, 0, step{"caddy": encode(closedByDefault), "guard": encode(true)})), true
+			f.Warnings = append(f.Warnings, Warning{"paths." + route.Paths[0], "responds 501, because the namespace has denyByDefault; " +
+				"pass --security to enforce the description's requirements and make operations without any public, or put a guard on the service and import again"})
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package openapi
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// digestTag begins a tag with the hash of what an import has written: the authentication of a route, or the URLs of a
+// service. It tells the user's edits from changes of the description.
+const digestTag = "import-digest:"
+
+func digestOf[T any](written []T) string {
+	if len(written) == 0 {
+		return ""
+	}
+	canonical, _ := decode(encode(written))
+	return fmt.Sprintf("%s%.6x", digestTag, sha256.Sum256(encode(canonical)))
+}
+
+func recordedDigest(tags []string) string {
+	if i := slices.IndexFunc(tags, func(tag string) bool { return strings.HasPrefix(tag, digestTag) }); i >= 0 {
+		return tags[i]
+	}
+	return ""
+}
+
+func withDigest[T any](tags []string, written []T) []string {
+	old, next := recordedDigest(tags), digestOf(written)
+	if old == next {
+		return tags
+	}
+	return slices.DeleteFunc(append(slices.Clone(tags), next), func(tag string) bool { return tag == old || tag == "" })
+}
+
+// MergeService returns the service to store in place of an existing one, which may be nil. It keeps its URLs, unless
+// follows is set and the user has not edited them.
+func (f *Found) MergeService(old, imported *resource.Service, follows bool) *resource.Service {
+	merged := *cmp.Or(old, imported)
+	if imported.URLs != nil && !slices.Equal(merged.URLs, imported.URLs) && recordedDigest(merged.Tags) == digestOf(merged.URLs) {
+		if follows {
+			merged.URLs = imported.URLs
+		} else {
+			f.Warnings = append(f.Warnings, Warning{"servers", "has changed, but the service " + merged.Name + " keeps its URL; --prune replaces it"})
+		}
+	}
+	if slices.Equal(merged.URLs, imported.URLs) {
+		merged.Tags = withDigest(merged.Tags, merged.URLs)
+	}
+	return &merged
+}
+
+var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
+
+func isGuard(s step) bool {
+	return indexOf([]step{s}, authenticators...) == 0 || isDirective(closedByScheme)(s) || isDirective(closedByKong)(s)
+}
+
+// guardsOf returns the steps of the kinds that an import writes for access.
+func guardsOf(use json.RawMessage) (guards []step) {
+	for _, s := range stepsOf(use) {
+		if delete(s, "guard"); isGuard(s) {
+			guards = append(guards, s)
+		}
+	}
+	return guards
+}
+
+// updateGuards adds the imported guards to a route that has none, and replaces those of an earlier import that the user has
+// not edited. Only with follows does it leave a route without any.
+func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, follows bool) {
+	steps, recorded := stepsOf(route.Use), recordedDigest(route.Tags)
+	changed, unedited := recorded != digestOf(fresh), recorded == digestOf(guardsOf(route.Use))
+	at := 0
+	for at < len(steps) && (steps[at]["cors"] != nil || steps[at]["ip"] != nil) { // those come first
+		at++
+	}
+	guarded := slices.ContainsFunc(steps, isGuard)
+	if fresh != nil && fresh[0]["caddy"] != nil { // the user may have replaced the step that responds 501
+		guarded = guarded || indexOf(steps, "caddy", "module") >= 0
+	}
+	switch {
+	case changed && unedited && recorded != "" && (f.secured || indexOf(steps, authenticators...) < 0):
+		if fresh == nil && !follows {
+			f.Warnings = append(f.Warnings, Warning{place, "keeps guards that the document no longer has; --prune removes them"})
+			return
+		}
+		at = slices.IndexFunc(steps, isGuard)
+		steps = slices.Insert(slices.DeleteFunc(steps, isGuard), at, fresh...)
+	case fresh == nil:
+		return
+	case !guarded:
+		steps = slices.Insert(steps, at, fresh...)
+	case changed && slices.ContainsFunc(fresh, isDirective(closedByKong)) && !slices.ContainsFunc(steps, isDirective(closedByKong)):
+		steps = slices.Insert(steps, 0, step{"caddy": encode(closedByKong)})
+	case slices.ContainsFunc(fresh, func(want step) bool {
+		return !slices.ContainsFunc(steps, func(s step) bool { return includes(s, want) })
+	}):
+		problem := "keeps the authentication of its existing route, which differs from the document"
+		f.Warnings, f.Incomplete = append(f.Warnings, Warning{place, problem}), f.Incomplete || changed && recorded != ""
+		return
+	}
+	if route.Use, route.Tags = encode(steps), withDigest(route.Tags, fresh); len(steps) == 0 {
+		route.Use = nil
+	}
+}
+
+// includes reports whether a step always runs, and has at least the options of another.
+func includes(have, want step) bool {
+	for policy, options := range want {
+		for name, data := range optionsOf(options) {
+			a, _ := decode(optionsOf(have[policy])[name])
+			if b, _ := decode(data); !reflect.DeepEqual(a, b) {
+				return false
+			}
+		}
+	}
+	return have["when"] == nil
+}

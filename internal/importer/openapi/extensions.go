@@ -1,0 +1,79 @@
+package openapi
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// closedByKong is the first step of a route whose description has a guard for Kong.
+const closedByKong = `error "an x-kong extension was not imported" 501`
+
+var (
+	// kongLabels are the extensions of openapi2kong that do not affect requests.
+	kongLabels = []string{"name", "tags"}
+	// kongHarmless are the extensions that neither restrict access nor hide data.
+	kongHarmless = strings.Fields(`upstream-defaults plugin-cors plugin-correlation-id plugin-proxy-cache plugin-prometheus plugin-statsd
+		plugin-datadog plugin-opentelemetry plugin-zipkin plugin-file-log plugin-http-log plugin-tcp-log plugin-udp-log plugin-syslog`)
+	// kongSettings are the fields of that kind in the defaults for services and routes.
+	kongSettings = strings.Fields(`retries connect_timeout read_timeout write_timeout preserve_host strip_path regex_priority
+		request_buffering response_buffering tags`)
+)
+
+// kongGuards reports the extensions of openapi2kong in some objects, and returns whether one may be a guard.
+func (r *reader) kongGuards(objects ...node) (found bool) {
+	const advice = "; convert the description with deck file openapi2kong, and import the result"
+	for _, n := range objects {
+		for _, key := range slices.Sorted(maps.Keys(n.object())) {
+			name, ok := strings.CutPrefix(key, "x-kong-")
+			if !ok || slices.Contains(kongLabels, name) {
+				continue
+			}
+			extension := n.member(key)
+			onlySettings := strings.HasSuffix(name, "-defaults")
+			for field := range extension.object() {
+				onlySettings = onlySettings && slices.Contains(kongSettings, field)
+			}
+			switch {
+			case strings.HasPrefix(name, "plugin-") && extension.member("enabled").value == false:
+			case onlySettings || slices.Contains(kongHarmless, name):
+				r.skip(extension.place, "is not converted"+advice)
+			default:
+				r.skip(extension.place, "is not converted and may be a guard, so its routes respond 501"+advice)
+				found = true
+			}
+		}
+	}
+	return found
+}
+
+// access is what a description says about the clients of an operation.
+type access struct {
+	open   bool // it admits everyone on purpose
+	closed bool // it has a guard for Kong
+}
+
+// accessOf reads the security requirements of an operation. A description that has none at all may just be silent, so
+// it counts as open only if the user has asked for its security.
+func (r *reader) accessOf(op node, path ...node) (a access) {
+	root := node{value: r.files[""].root}
+	schemes, requirements := root.member("components").member("securitySchemes"), op.member("security")
+	if r.swagger {
+		schemes = root.member("securityDefinitions")
+	}
+	if requirements.value == nil {
+		requirements = root.member("security")
+	}
+	list, isList := requirements.value.([]any)
+	a.open = isList && len(list) == 0 || requirements.value == nil && r.options.Security
+	objects := append([]node{root, op}, path...)
+	for _, requirement := range requirements.items() {
+		a.open = a.open || requirement.object() != nil && len(requirement.object()) == 0
+		for _, name := range slices.Sorted(maps.Keys(requirement.object())) {
+			objects = append(objects, schemes.member(name))
+		}
+	}
+	a.closed = r.kongGuards(objects...)
+	a.open = a.open && !a.closed
+	return a
+}

@@ -1,0 +1,69 @@
+package openapi
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+func never(resource.Key) bool { return false }
+
+func TestServersAndVariants(t *testing.T) {
+	found := readWith(t, withFiles(t, nil), `{openapi: 3.0.3, servers: [{url: "http://a/v1"}], paths: {
+  /a: {servers: [{url: /upload}], get: {}, put: {servers: [{url: "http://{h}:81/x", variables: {h: {default: b}}}]}},
+  /b: {get: {}}, "/b?acl": {get: {}}, "/b?acl&v=2": {get: {}}}}`)
+	var got []string
+	for _, r := range found.Routes {
+		got = append(got, strings.TrimSpace(fmt.Sprint(r.Service, " ", r.Paths, " ", r.When)))
+	}
+	const both = "query({'acl': '*'}) && query({'v': '2'})"
+	want := []string{"api [/upload/a]", "api-b-81 [/x/a]", "api [/v1/b]", "api [/v1/b] query({'acl': '*'}) && !(" + both + ")", "api [/v1/b] " + both, "http://b:81"}
+	if diff := cmp.Diff(want, append(got, found.Services()[1].URLs...)); diff != "" || found.Warnings != nil {
+		t.Error(diff, found.Warnings)
+	}
+	guarded := *found.Routes[2]
+	guarded.Hosts, guarded.Use = []string{"a.test"}, jsonOf(t, "[{module: login}]")
+	found.Merge([]*resource.Route{&guarded}, never)
+	if variant := found.Routes[4]; variant.When != both || variant.Hosts == nil || string(variant.Use) != string(guarded.Use) {
+		t.Errorf("a new variant leads around the existing route: %+v", variant)
+	}
+}
+
+func TestKongExtensions(t *testing.T) {
+	closed := "[{caddy: '" + closedByKong + "'}]"
+	for _, c := range []struct{ extension, use, warning string }{
+		{"x-kong-plugin-key-auth: null", closed, "x-kong-plugin-key-auth is not converted and may be a guard"},
+		{"x-kong-route-defaults: {protocols: [https]}", closed, "may be a guard"},
+		{"x-kong-service-defaults: {retries: 1}", "null", "is not converted;"},
+		{"x-kong-plugin-acl: {enabled: false}, x-kong-name: a", "null", ""},
+	} {
+		for _, form := range []string{
+			"%s, paths: {/a: {get: {}}}", "paths: {/a: {%s, get: {}}}", "paths: {/a: {get: {%s}}}", "x-item: {%s, get: {}}, paths: {/a: {$ref: '#/x-item'}}",
+		} {
+			text := "{openapi: 3.0.3, " + fmt.Sprintf(form, c.extension) + "}"
+			found := readWith(t, withFiles(t, nil), text)
+			if checkUse(t, text, found, c.use, c.warning); found.Incomplete != (c.warning != "") {
+				t.Errorf("%s: incomplete is %v", text, found.Incomplete)
+			}
+		}
+	}
+}
+
+func TestTimeAndReservedCharacters(t *testing.T) {
+	for version, want := range map[string]string{"3.0.3": `"pattern":`, "3.1.0": `"format":"time"`} {
+		use := string(read(t, version, `paths: {/a: {get: {parameters: [{name: t, in: query, allowReserved: true, schema: {format: time}}]}}}`).Routes[0].Use)
+		if !strings.Contains(use, want) || !strings.Contains(use, `"query.t":{"allow_reserved":true}`) {
+			t.Errorf("%s: %s", version, use)
+		}
+	}
+	for text, valid := range map[string]bool{"09:00": true, "09:00:00": true, "23:59:60.5+01:00": true, "24:00:00": false, "noon": false} {
+		if regexp.MustCompile(timeOfDay).MatchString(text) != valid {
+			t.Errorf("%s: valid should be %v", text, valid)
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package openapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// server returns the origin and the path of the first server in a list. A relative URL has no origin.
+func (r *reader) server(list node) (origin, base string) {
+	servers := list.items()
+	if len(servers) == 0 {
+		return "", ""
+	}
+	if len(servers) > 1 {
+		r.warn(servers[1].place, "is not used, only the first server is")
+	}
+	text, variables := servers[0].member("url").text(), servers[0].member("variables")
+	for name := range variables.object() {
+		text = strings.ReplaceAll(text, "{"+name+"}", fmt.Sprint(variables.member(name).member("default").value))
+	}
+	if u, err := url.Parse(text); err == nil {
+		if base = u.Path; u.Host != "" {
+			origin = cmp.Or(u.Scheme, "https") + "://" + u.Host
+		}
+	} else {
+		r.warn(servers[0].member("url").place, "is not a valid URL")
+		_, text, _ = strings.Cut(text, "//")
+		_, base, _ = strings.Cut(text, "/")
+	}
+	return origin, strings.TrimSuffix("/"+strings.Trim(base, "/"), "/")
+}
+
+// mainServer creates the service of the description's own server.
+func (r *reader) mainServer(root node) {
+	list := root.member("servers")
+	if r.swagger {
+		if list.value = nil; len(r.doc.Servers) > 0 {
+			list.value = []any{object{"url": r.doc.Servers[0].URL}}
+		}
+	}
+	name := cmp.Or(r.options.Service, nameOf(root.member("info").member("title").text(), "api"))
+	r.found.Service = &resource.Service{Name: name, Namespace: r.options.Namespace, Retries: 3}
+	if r.origin, r.base = r.server(list); r.origin != "" && r.options.Service == "" {
+		r.found.Service.URLs = []string{r.origin}
+	}
+}
+
+// serverOf returns the service and the base path of an operation, from the first of some lists that has a server.
+func (r *reader) serverOf(lists ...node) (service, base string) {
+	main := r.found.Service.Name
+	i := slices.IndexFunc(lists, func(list node) bool { return len(list.items()) > 0 })
+	if i < 0 {
+		return main, r.base
+	}
+	origin, base := r.server(lists[i])
+	switch {
+	case origin == "" || origin == r.origin:
+		return main, base
+	case r.options.Service != "":
+		r.warn(lists[i].place, "has another host, but its routes lead to the service "+main)
+		return main, base
+	case r.services[origin] == "":
+		_, host, _ := strings.Cut(origin, "://")
+		r.services[origin] = r.serviceNames.unique(nameOf(main[:min(len(main), 64)]+"-"+host, main))
+		r.found.Others = append(r.found.Others, &resource.Service{Name: r.services[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3})
+	}
+	return r.services[origin], base
+}
+
+// Services returns the services that routes lead to.
+func (f *Found) Services() []*resource.Service {
+	if f.Others != nil && !slices.ContainsFunc(f.Routes, func(r *resource.Route) bool { return r.Service == f.Service.Name }) {
+		return f.Others
+	}
+	return append([]*resource.Service{f.Service}, f.Others...)
+}

@@ -1,0 +1,102 @@
+package openapi
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// candidate is the route of an operation, before those for the same requests are combined.
+type candidate struct {
+	*resource.Route
+	place, query string
+}
+
+// maxVariants bounds the operations that differ only by a query. The gateway tries their conditions one by one.
+const maxVariants = 64
+
+var queryWord = regexp.MustCompile(`^[\w$.:,/@\[\] -]+$`)
+
+// tests returns a condition for each parameter in the query of a path template, or nil.
+func (c candidate) tests() (all []string) {
+	values, err := url.ParseQuery(c.query)
+	for name, list := range values {
+		value := list[0]
+		if value == "" || variable.MatchString(value) {
+			value = "*"
+		}
+		if err != nil || !queryWord.MatchString(name) || value != "*" && !queryWord.MatchString(value) {
+			return nil
+		}
+		all = append(all, fmt.Sprintf("query({'%s': '%s'})", name, value))
+	}
+	slices.Sort(all)
+	return all
+}
+
+// separateVariants gives conditions to the operations that differ only by a query. The most specific query wins.
+func (r *reader) separateVariants() {
+	variants := map[string][][]string{}
+	for _, c := range r.candidates {
+		token := c.Claims()[0].Token
+		variants[token] = append(variants[token], c.tests())
+	}
+	for _, c := range r.candidates {
+		own, all := c.tests(), variants[c.Claims()[0].Token]
+		if own == nil || len(all) == 1 || len(all) > maxVariants {
+			if c.query != "" {
+				r.warn(c.place, "has a query in its path, which is not checked")
+			}
+			continue
+		}
+		c.When = strings.Join(own, " && ")
+		for _, other := range all {
+			if implies(other, own) && !implies(own, other) {
+				c.When += " && !(" + strings.Join(other, " && ") + ")"
+			}
+		}
+	}
+}
+
+// implies reports whether a request that passes some tests also passes others.
+func implies(tests, others []string) bool {
+	return !slices.ContainsFunc(others, func(other string) bool {
+		return !slices.ContainsFunc(tests, func(test string) bool { return strings.HasPrefix(test, strings.TrimSuffix(other, "*'})")) })
+	})
+}
+
+const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'})"
+
+// AddPreflights adds a route for each path that passes CORS preflight requests to the upstream. They have no credentials.
+func (f *Found) AddPreflights(existing []*resource.Route) {
+	stored, taken, done := map[string]*resource.Route{}, names{}, map[string]bool{}
+	preflight := func(r *resource.Route) *resource.Route {
+		return &resource.Route{
+			Namespace: r.Namespace, Hosts: r.Hosts, Paths: r.Paths[:1], Methods: []string{"OPTIONS"}, When: isPreflight,
+			Service: r.Service, PreserveHost: r.PreserveHost, StripPath: r.StripPath, Rewrite: r.Rewrite,
+		}
+	}
+	for _, route := range slices.Concat(existing, f.Routes) {
+		stored[route.Claims()[0].Token], taken[route.Name] = route, 1
+		if indexOf(stepsOf(route.Use), "cors") >= 0 { // it responds to them
+			done[preflight(route).Claims()[0].Token] = true
+		}
+	}
+	for _, route := range f.Routes {
+		added := preflight(route)
+		token := added.Claims()[0].Token
+		if done[token] || slices.ContainsFunc(stepsOf(route.Use), isDirective(closedByKong)) {
+			continue
+		}
+		if done[token] = true; stored[token] != nil {
+			added = new(*stored[token])
+		} else {
+			added.Name = taken.unique(nameOf(route.Name+"-preflight", ""))
+		}
+		f.Routes, f.open[added] = append(f.Routes, added), true
+	}
+}

@@ -1,0 +1,179 @@
+package reimport
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Options configure [Import.Plan].
+type Options struct {
+	// Namespace is the stored or new namespace.
+	Namespace *resource.Namespace
+	// Prune deletes the leftovers.
+	Prune bool
+	// ChangedSecrets are the stored secrets that get another value.
+	ChangedSecrets map[resource.Key]bool
+}
+
+// Plan is the change that an import makes.
+type Plan struct {
+	Put      []resource.Object
+	Delete   []resource.Key
+	Warnings []string
+	// Closes is true if a leftover route begins to respond 501.
+	Closes bool
+}
+
+type planner struct {
+	*Import
+	Options
+	plan Plan
+
+	imported map[resource.Key]resource.Object
+	claimed  map[string]*resource.Route // by the imported routes
+	used     map[resource.Key]bool      // by the resources that are not leftovers
+	vacated  []string                   // beginnings of the paths that a stored route gives up
+	grants   bool                       // whether a key is new, or has other groups
+}
+
+// Plan marks the imported resources, and adds the changes to stored ones, which it modifies. Afterwards, no leftover
+// admits a request that was rejected before.
+func (im *Import) Plan(imported []resource.Object, options Options) *Plan {
+	p := &planner{Import: im, Options: options, plan: Plan{Put: slices.Clone(imported)}, claimed: claims(imported), used: map[resource.Key]bool{}}
+	p.nameKeys(imported)
+	p.imported = index(imported)
+	p.use(p.Namespace)
+	for _, obj := range imported {
+		old := p.byKey[obj.Key()]
+		if old == nil || p.owned[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
+			p.Mark(obj)
+		}
+		p.use(obj)
+		p.compare(old, obj)
+	}
+	for _, route := range All[*resource.Route](p.stored) {
+		if p.imported[route.Key()] == nil && p.owned[route.Key()] && !p.Prune {
+			p.cede(route)
+		}
+	}
+	for _, obj := range p.stored {
+		switch key := obj.Key(); {
+		case p.imported[key] != nil:
+		case !p.owned[key]:
+			if route, ok := obj.(*resource.Route); ok && p.keepServiceSteps(route) {
+				p.plan.Put = append(p.plan.Put, route)
+				p.warn("%s is not from this import, and gets the steps that service %s loses; review its use", key, route.Service)
+			}
+			p.use(obj)
+		case p.used[key]:
+			p.use(obj)
+			p.warn("%s is left over from an earlier import, and stays because another resource uses it", key)
+		case p.Prune:
+			p.plan.Delete = append(p.plan.Delete, key)
+		default:
+			p.keep(obj)
+		}
+	}
+	return &p.plan
+}
+
+func (p *planner) warn(format string, args ...any) {
+	p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf(format, args...))
+}
+
+// nameKeys gives each key the name of the stored one with its hash, or else an unused name.
+func (p *planner) nameKeys(imported []resource.Object) {
+	byHash, taken, last := map[string]string{}, map[string]bool{}, map[string]int{}
+	for _, k := range All[*resource.APIKey](p.stored) {
+		byHash[k.Hash], taken[k.Name] = k.Name, true
+	}
+	for _, k := range All[*resource.APIKey](imported) {
+		if name := byHash[k.Hash]; name != "" {
+			k.Name = name
+			continue
+		}
+		for taken[k.Name] {
+			last[k.Consumer]++
+			k.Name = k.Consumer + "-" + strconv.Itoa(last[k.Consumer]+1)
+		}
+		taken[k.Name] = true
+	}
+}
+
+// compare notes the effects of an imported resource on leftovers. old may be nil.
+func (p *planner) compare(old, obj resource.Object) {
+	switch obj := obj.(type) {
+	case *resource.APIKey:
+		before, ok := old.(*resource.APIKey)
+		p.grants = p.grants || !ok || before.Consumer != obj.Consumer || !before.ExpiresAt.IsZero()
+	case *resource.Consumer:
+		before, ok := old.(*resource.Consumer)
+		p.grants = p.grants || ok && !slices.Equal(before.Tags, obj.Tags)
+	case *resource.Route:
+		if before, ok := old.(*resource.Route); ok {
+			if p.vacate(before, before.Paths); obj.Public && !before.Public { // the server takes public for an acknowledgment
+				p.warn("%s becomes public", obj.Key())
+			}
+		}
+	}
+}
+
+// keep lists a leftover, and takes care that it admits no more than before.
+func (p *planner) keep(obj resource.Object) {
+	state, changed := "", ownerOf(obj) != p.name
+	switch obj := obj.(type) {
+	case *resource.APIKey: // it would be valid for every new route
+		if state = ", and is revoked"; !obj.ExpiresAt.Passed(time.Now()) {
+			obj.ExpiresAt, changed = resource.Time{Time: time.Unix(1, 0).UTC()}, true
+		}
+	case *resource.Route:
+		if len(obj.Paths) == 0 {
+			p.plan.Delete = append(p.plan.Delete, obj.Key())
+			return
+		}
+		state, changed = ", and still serves", true
+		p.keepServiceSteps(obj)
+		if bytes.Contains(obj.Use, []byte(closedMessage)) {
+			state = ", and responds 501"
+		} else if reason := p.weakening(obj); reason != "" {
+			state, p.plan.Closes = ", and now responds 501, because "+reason, true
+			p.close(obj)
+		}
+	}
+	if p.Mark(obj); changed {
+		p.plan.Put = append(p.plan.Put, obj)
+	}
+	p.warn("%s is left over from an earlier import%s; --prune deletes it", obj.Key(), state)
+}
+
+func (p *planner) use(obj resource.Object) {
+	for _, key := range needs(obj) {
+		p.used[key] = true
+	}
+}
+
+var secretCall = regexp.MustCompile(`[sS]ecret\(["']([\w.-]+)["']\)`)
+
+// needs returns the resources that one uses directly.
+func needs(obj resource.Object) (keys []resource.Key) {
+	for _, ref := range obj.References() {
+		keys = append(keys, ref.Target)
+	}
+	switch obj := obj.(type) {
+	case resource.PolicyHolder:
+		for _, use := range resource.SecretUses(obj) {
+			keys = append(keys, use.Secret)
+		}
+	case *resource.Module:
+		for _, call := range secretCall.FindAllSubmatch(obj.Payload, -1) {
+			keys = append(keys, resource.Key{Kind: "secret", Namespace: obj.Namespace, Name: string(call[1])})
+		}
+	}
+	return keys
+}

@@ -1,0 +1,132 @@
+package reimport
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// closedMessage is in the first step of a leftover route that an import would have weakened.
+const closedMessage = "left over from an import"
+
+// claimedOn counts the claims of a route on one path that imported routes have, and all of them.
+func (p *planner) claimedOn(route resource.Route, path string) (taken, all int) {
+	route.Paths = []string{path}
+	for _, claim := range route.Claims() {
+		if all++; p.claimed[claim.Token] != nil {
+			taken++
+		}
+	}
+	return taken, all
+}
+
+// cede takes from a leftover the paths on which an imported route replaces it, as after a change of its name.
+func (p *planner) cede(route *resource.Route) {
+	route.Paths = slices.DeleteFunc(slices.Clone(route.Paths), func(path string) bool {
+		taken, _ := p.claimedOn(*route, path)
+		if taken > 0 {
+			p.vacate(route, []string{path})
+		}
+		return taken > 0
+	})
+}
+
+// vacate notes the paths on which requests of a stored route may fall to another one.
+func (p *planner) vacate(route *resource.Route, paths []string) {
+	for _, path := range paths {
+		if taken, all := p.claimedOn(*route, path); taken < all {
+			p.vacated = append(p.vacated, literalOf(path))
+		}
+	}
+}
+
+func literalOf(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", "*{%")] }
+
+// weakening says why a leftover route, or a resource that it uses, may admit more than before, or returns "".
+func (p *planner) weakening(obj resource.Object) string {
+	changed := p.ChangedSecrets[obj.Key()]
+	switch old := obj.(type) {
+	case *resource.Route:
+		for _, path := range old.Paths {
+			own := literalOf(path)
+			if slices.ContainsFunc(p.vacated, func(other string) bool { return strings.HasPrefix(other, own) || strings.HasPrefix(own, other) }) {
+				return "it may get the requests of a route that has changed"
+			}
+		}
+	case *resource.Service:
+		next, ok := p.imported[old.Key()].(*resource.Service)
+		changed = ok && pathOf(next.URLs[0]) != pathOf(old.URLs[0])
+	case *resource.Module:
+		next, ok := p.imported[old.Key()].(*resource.Module)
+		changed = ok && !bytes.Equal(next.Payload, old.Payload)
+	}
+	if changed {
+		return obj.Key().String() + " has changed"
+	}
+	if holder, ok := obj.(resource.PolicyHolder); ok && p.grants && slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
+		return s.Policy == "key-auth" || s.Policy == "auth" && bytes.Contains(s.Options, []byte(`"key-auth"`))
+	}) {
+		return "it would admit new keys or groups"
+	}
+	for _, key := range needs(obj) {
+		if used := p.byKey[key]; used != nil && used.Key().Kind != obj.Key().Kind {
+			if reason := p.weakening(used); reason != "" {
+				return reason
+			}
+		}
+	}
+	return ""
+}
+
+func pathOf(address string) string {
+	if u, err := url.Parse(address); err == nil {
+		return u.Path
+	}
+	return address
+}
+
+// keepServiceSteps appends to a route the steps that its service loses, with those before them, which they may depend on.
+// A route from elsewhere follows new settings of limits and CORS.
+func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
+	key := resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service}
+	old, stored := p.byKey[key].(*resource.Service)
+	next, imported := p.imported[key].(*resource.Service)
+	if !stored || !imported || bytes.Equal(old.Use, next.Use) {
+		return false
+	}
+	lost, remaining := 0, slices.Concat(route.Steps(), next.Steps())
+	for i, step := range old.Steps() {
+		follows := !p.owned[route.Key()] && (step.Policy == "rate-limit" || step.Policy == "cors")
+		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
+			return s.Policy == step.Policy && s.Module == step.Module && s.When == step.When && (follows || bytes.Equal(s.Options, step.Options))
+		}) {
+			lost = i + 1
+		}
+	}
+	if lost > 0 {
+		route.Use = join(split(route.Use), split(old.Use)[:lost])
+	}
+	return lost > 0
+}
+
+func (p *planner) close(route *resource.Route) {
+	step := `{"caddy":"error \"` + closedMessage + `\" 501"`
+	if p.Namespace.DenyByDefault {
+		step += `,"guard":true`
+	}
+	route.Use = join([]json.RawMessage{json.RawMessage(step + "}")}, split(route.Use))
+}
+
+func split(use json.RawMessage) (steps []json.RawMessage) {
+	_ = json.Unmarshal(use, &steps) // it is valid or empty
+	return steps
+}
+
+func join(first, second []json.RawMessage) json.RawMessage {
+	use, _ := resource.PlainJSON(slices.Concat(first, second)) // it comes from JSON
+	return use
+}
