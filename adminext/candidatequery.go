@@ -27,7 +27,7 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 	if (rehearse == "") == (canary == "") {
 		return nil, resource.Errorf(resource.BadRequest, "either rehearse, such as 60s, or canary, such as 5%%, is required")
 	}
-	for _, pair := range [...][2]string{{"step", "canary"}, {"minRequests", "step"}, {"maxUndecided", "rehearse"}} {
+	for _, pair := range [...][2]string{{"step", "canary"}, {"max4xx", "canary"}, {"minRequests", "step"}, {"maxUndecided", "rehearse"}} {
 		if query.Get(pair[0]) != "" && query.Get(pair[1]) == "" {
 			return nil, resource.Errorf(resource.BadRequest, "%s has no effect without %s", pair[0], pair[1])
 		}
@@ -58,6 +58,13 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 	r := &candidate.Record{Mode: candidate.Canary, Share: shares[0], MaxErrors: defaultMaxErrors}
 	if err := readPercentage(query, "maxErrors", &r.MaxErrors); err != nil {
 		return nil, err
+	}
+	if query.Has("max4xx") { // an empty variable in a pipeline must not turn the check off
+		limit, err := percentage(query.Get("max4xx"))
+		if err != nil {
+			return nil, resource.Errorf(resource.BadRequest, "max4xx must be a percentage such as 5%%, not %q", query.Get("max4xx"))
+		}
+		r.Max4xx = &limit
 	}
 	if query.Get("step") == "" {
 		if len(shares) > 1 {

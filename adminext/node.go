@@ -42,6 +42,8 @@ var nodePaths = []struct {
 	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, need: writes}}},
 	{[]string{"candidate"}, methods{http.MethodGet: {run: candidateReport, need: reads}, http.MethodPut: {run: tryCandidate, need: writes}, http.MethodDelete: {run: endCandidate, need: writes}}},
 	{[]string{"candidates"}, methods{http.MethodGet: {run: listCandidates, need: reads}}},
+	{[]string{"candidate", "diff"}, methods{http.MethodGet: {run: candidateDiff, need: reads}}},
+	{[]string{"candidate", "canary"}, methods{http.MethodPost: {run: continueAsCanary, need: writes}}},
 	{[]string{"candidate", "promote"}, methods{http.MethodPost: {run: promoteCandidate, need: writes}}},
 	{[]string{"history"}, methods{http.MethodGet: {run: listHistory, need: reads}}},
 	{[]string{"history", "rollback"}, methods{http.MethodPost: {run: rollback, need: writes}}},

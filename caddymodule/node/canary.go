@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -20,15 +21,15 @@ const abortedEvent = "dgate.candidate_aborted"
 // canaryPilot decides about one running canary. Every node can stop it; only the leader advances it.
 type canaryPilot struct {
 	node    *Node
-	recent  candidate.Window
 	lastErr string // logged once
 }
 
 // steer takes the step that the counts of all nodes call for, if any.
 func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
-	n, rec, now := p.node, t.Record, time.Now()
-	report := n.report(t)
-	switch reason := cmp.Or(report.Stopped, rec.TooManyErrors(report.Counts), p.recent.TooManyErrors(rec, report.Counts, now)); {
+	n, rec := p.node, t.Record
+	report := n.sumCounts(t)
+	decision := t.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
+	switch reason := cmp.Or(report.Stopped, decision.Abort); {
 	case reason != "":
 		t.Tally.Stop(reason) // first, because storing the abort needs a leader
 		t.Overlay.End()
@@ -36,7 +37,7 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	case t.Outdated:
 		p.abort(ctx, rec, t.Problem.Error(), true)
 	case !n.Store.Leads():
-	case report.State == candidate.Running && rec.Schedule != nil && !now.Before(rec.Schedule.Due) && report.Waiting == "":
+	case report.State == candidate.Running && decision.Advance:
 		warnings, err := n.Writer().Advance(ctx, rec)
 		if len(warnings) > 0 {
 			n.logger().Warn("the canary was promoted with warnings", zap.Strings("warnings", warnings), zap.String("author", rec.Author), zap.String("namespace", rec.Namespace))
@@ -45,6 +46,26 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 			p.failed("failed to advance the canary", err)
 		}
 	}
+}
+
+// trafficBefore returns the requests of the busiest routes in the 15 minutes before a canary began.
+func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Group {
+	ctx, cancel := context.WithTimeout(ctx, countsPause)
+	defer cancel()
+	q := traffic.Query{From: rec.Began.Add(-15 * time.Minute), To: rec.Began, Kind: traffic.Route, ByRequests: true, Limit: traffic.MaxRows}
+	if rec.Namespace != "" {
+		q.Namespaces = []string{rec.Namespace}
+	}
+	routes := map[candidate.Route]candidate.Group{}
+	for _, row := range n.Stats.Ranking(ctx, q).Rows {
+		if row.Name != "" {
+			routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.Group{
+				Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
+				Rejected: row.Status.ClientError - row.Canceled,
+			}
+		}
+	}
+	return routes
 }
 
 // abort ends the canary on all nodes. If several nodes try, only one succeeds and reports it.

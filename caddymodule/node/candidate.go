@@ -76,6 +76,13 @@ func (n *Node) CandidateReport(id string) *candidate.Report {
 }
 
 func (n *Node) report(t *gateway.Candidate) *candidate.Report {
+	r := n.sumCounts(t)
+	t.Tally.Judge.Describe(r)
+	return r
+}
+
+// sumCounts returns a report with the counts of all routes on all nodes.
+func (n *Node) sumCounts(t *gateway.Candidate) *candidate.Report {
 	rec, now := t.Record, time.Now()
 	r, over := candidate.NewReport(rec, now), rec.Over(now)
 	if rec.Aborted == "" && t.Problem != nil {
@@ -132,6 +139,7 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 	var pilot *canaryPilot
 	if t.Record.Mode == candidate.Canary && t.Record.Aborted == "" {
 		pilot = &canaryPilot{node: n}
+		t.Tally.Judge.SetEarlier(n.trafficBefore(ctx, t.Record))
 	}
 	for last := t.Record; ctx.Err() == nil; t = n.Gateway.Table().Candidate(id) {
 		if pilot != nil && (t == nil || t.Record.Aborted != "") {

@@ -226,11 +226,15 @@ func (a *attempt) place(c *candidate.Record, others []*Candidate) (ops []state.O
 	if c.Command, err = (&state.Command{Ops: a.ops, Time: now}).Encode(); err != nil {
 		return nil, "", err
 	}
+	if c.Follows != "" && !slices.ContainsFunc(others, func(o *Candidate) bool { return o.ID == c.Follows && o.Aborted == "" }) {
+		return nil, "", resource.Errorf(resource.Conflict, "the candidate has ended meanwhile: start a new one")
+	}
 	var version uint64
 	for _, other := range others {
 		switch {
 		case !other.Overlaps(c.Namespace):
 			continue
+		case other.ID == c.Follows && other.Mode == candidate.Rehearsal:
 		case !other.Over(now) && !a.continues(c, other):
 			return nil, "", resource.Errorf(resource.Conflict, "another candidate is active%s in %s, since %s: promote or abort it first",
 				by(other.Author), candidate.Scope(other.Namespace), other.Began.Format(time.RFC3339))
@@ -240,7 +244,7 @@ func (a *attempt) place(c *candidate.Record, others []*Candidate) (ops []state.O
 		}
 		if other.Namespace == c.Namespace {
 			version = other.Version
-		} else if other.Author == c.Author {
+		} else if other.Author == c.Author || other.ID == c.Follows {
 			ops = append(ops, state.Delete(other.key(), state.IfVersion(other.Version)))
 		}
 	}

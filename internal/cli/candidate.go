@@ -120,7 +120,7 @@ func canaryLines(r *candidate.Report) string {
 			fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
 			fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
 		})
-	if text += rejectedLine(r.Rejected); r.Unanswered.Canary > 0 {
+	if text += rejectedLine(r.Rejected, r.Max4xx); r.Unanswered.Canary > 0 {
 		text += fmt.Sprintf("requests still waiting for a response: %d with the changes, %d without\n", r.Unanswered.Canary, r.Unanswered.Live)
 	}
 	if r.Schedule == nil || r.State != candidate.Running {
@@ -136,9 +136,12 @@ func canaryLines(r *candidate.Report) string {
 	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
 }
 
-func rejectedLine(n candidate.ByGroup) string {
+func rejectedLine(n candidate.ByGroup, limit *float64) string {
 	if n.Canary == 0 {
 		return ""
+	}
+	if limit != nil {
+		return fmt.Sprintf("responses with status 4xx, which may rise by %s: %d with the changes, %d without\n", candidate.Percent(*limit), n.Canary, n.Live)
 	}
 	return fmt.Sprintf("responses with status 4xx, which are no failures: %d with the changes, %d without\n", n.Canary, n.Live)
 }

@@ -37,6 +37,7 @@ func (t *trial) register(cmd *cobra.Command) {
 	flags.Var((*duration.Flag)(&t.step), "step", "`duration` of each share of a canary, after which the server advances it, and finally promotes it")
 	flags.StringVar(&t.minRequests, "min-requests", "", "`number` of affected requests that a canary with --step must serve before it is promoted (default 20)")
 	flags.StringVar(&t.maxErrors, "max-errors", "", "`percentage` by which the canary's error rate may exceed the baseline (default 1%)")
+	flags.String("max-4xx", "", "`percentage` by which the canary's rate of 4xx responses may exceed the baseline (default: not judged)")
 	flags.BoolVar(&t.wait, "wait", false, "wait until the canary is promoted or aborted")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		ways := slices.DeleteFunc([]string{"rehearse", "canary", "dry-run"}, func(name string) bool { return !flags.Changed(name) })
@@ -50,7 +51,7 @@ func (t *trial) register(cmd *cobra.Command) {
 		if flags.Changed("rehearse") && t.rehearse == 0 || flags.Changed("canary") && t.canary == "" {
 			return fmt.Errorf("--%s needs a value such as 60s or 5%%; nothing was applied", ways[0])
 		}
-		for _, pair := range [...][2]string{{"step", "canary"}, {"wait", "canary"}, {"min-requests", "step"}, {"max-undecided", "rehearse"}} {
+		for _, pair := range [...][2]string{{"step", "canary"}, {"wait", "canary"}, {"max-4xx", "canary"}, {"min-requests", "step"}, {"max-undecided", "rehearse"}} {
 			if flags.Changed(pair[0]) && !flags.Changed(pair[1]) {
 				return fmt.Errorf("--%s needs --%s; nothing was applied", pair[0], pair[1])
 			}
@@ -70,6 +71,7 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 	query := url.Values{}
 	for flag, name := range map[string]string{
 		"rehearse": "rehearse", "max-undecided": "maxUndecided", "canary": "canary", "step": "step", "min-requests": "minRequests", "max-errors": "maxErrors",
+		"max-4xx": "max4xx",
 	} {
 		if f := cmd.Flags().Lookup(flag); f.Changed {
 			query.Set(name, f.Value.String())
@@ -93,6 +95,12 @@ func (t *trial) run(s *session, cmd *cobra.Command, client *adminclient.Client, 
 	w := &waiter{session: s, cmd: cmd, client: client, report: report}
 	if t.canary == "" {
 		return w.rehearsal(t.accept)
+	}
+	if cmd.Flags().Changed("max-4xx") && report.Max4xx == nil {
+		if _, err := client.Abort(cmd.Context(), report.ID); err != nil {
+			return fmt.Errorf("this server does not support --max-4xx, and the canary could not be aborted: %w", err)
+		}
+		return errors.New("this server does not support --max-4xx, so the canary was aborted: upgrade the server or omit the flag")
 	}
 	if _, err := fmt.Fprintf(s.notes(cmd), "%s of the clients are served by these changes; see %s candidate status\n", candidate.Percent(report.Share), s.program.Name); err != nil {
 		return err
@@ -205,7 +213,7 @@ func (w *waiter) rehearsal(accept string) error {
 func (w *waiter) canary() error {
 	ctx, stop := signal.NotifyContext(w.cmd.Context(), os.Interrupt)
 	defer stop()
-	share, waiting, rejected := w.report.Share, false, w.report.Rejected
+	share, waiting, rejected, limit := w.report.Share, false, w.report.Rejected, w.report.Max4xx
 	err := w.until(ctx, func(r *candidate.Report) bool {
 		if r.State != candidate.Running {
 			return !r.Pending
@@ -227,7 +235,7 @@ func (w *waiter) canary() error {
 		return err
 	}
 	if w.report.State == candidate.Promoted { // the history has no counts
-		fmt.Fprint(w.notes(w.cmd), rejectedLine(rejected))
+		fmt.Fprint(w.notes(w.cmd), rejectedLine(rejected, limit))
 	}
 	if err := w.printReport(w.cmd, w.report); err != nil || w.report.State == candidate.Promoted {
 		return err

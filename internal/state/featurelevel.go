@@ -80,6 +80,9 @@ func levelOfCandidate(data []byte) int {
 	if err != nil || record.Aborted != "" { // no node runs it
 		return LevelTrials
 	}
+	if record.Max4xx != nil { // an older leader would promote the canary without judging them
+		return max(LevelDeny, levelOf(cmd.changes))
+	}
 	if record.Schedule != nil || record.Seed != "" {
 		return max(LevelRollouts, levelOf(cmd.changes))
 	}

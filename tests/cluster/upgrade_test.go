@@ -38,6 +38,7 @@ var leveledFeatures = []feature{
 	{state.LevelDeny, "/api/v1/namespace/reserved", `{"use": [{"validate": {"query": {"properties": {"a": {}}}, "styles": {"query.a": {"allow_reserved": true}}}}]}`, `"allow_reserved":true`},
 	{state.LevelDeny, "/api/v1/route/default/count", `{"paths": ["/count"], "when": "path_regexp('t{1}')"}`, `t{1}`},
 	{state.LevelDeny, "/api/v1/service/default/literal", `{"urls": ["http://192.0.2.1"], "literalPaths": true}`, `"literalPaths":true`},
+	{state.LevelDeny, "/candidate?canary=5&max4xx=5", `{"operations": [{"kind": "route", "put": {"name": "tried", "paths": ["/tried"]}}]}`, `"max4xx":0.05`},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{state.LevelRoutes, "/api/v1/route/default/host", `{"hosts": ["a.test"], "paths": ["/host"]}`, `"hosts":["a.test"]`},
 	{state.LevelRoutes, "/api/v1/route/default/when", `{"paths": ["/when"], "when": "method('GET')"}`, `"when":"method(`},

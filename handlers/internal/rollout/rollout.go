@@ -59,8 +59,9 @@ func Begin(env Env, cand *gateway.Candidate, namespace string, r *http.Request, 
 	}
 	req := &Request{candidate: cand, env: env, live: live, next: next, rerouted: rerouted}
 	ctx, served, mode := r.Context(), live, change.Baseline
+	req.open.Client, req.open.Route = request.ClientIP(r), countedRoute(next, live)
 	switch {
-	case cand.Record.Takes(request.ClientIP(r)):
+	case cand.Record.Takes(req.open.Client):
 		req.open.InCanary, state.InCanary = true, true
 		state.SetField("canary", cand.Record.ID)
 		ctx, served, mode = cand.On(ctx), next, change.InCanary
@@ -80,6 +81,17 @@ func Begin(env Env, cand *gateway.Candidate, namespace string, r *http.Request, 
 	req.open.Affected = req.affected
 	cand.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
 	return served, req
+}
+
+// countedRoute returns the route that a request counts for. It does not depend on the group, so that a new or renamed
+// route is compared with what served the same requests before.
+func countedRoute(next, live MatchResult) candidate.Route {
+	for _, m := range [...]gateway.Match{next.Match, live.Match} {
+		if m.Route != nil {
+			return candidate.Route{Namespace: m.Names().Namespace, Name: m.Names().Route}
+		}
+	}
+	return candidate.Route{}
 }
 
 func (req *Request) affected() bool { return req.rerouted || len(req.view.Used()) > 0 }
@@ -136,7 +148,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 		tally.Untouched()
 	case req.candidate.Record.Mode == candidate.Canary:
 		tally.Touched()
-		tally.Served(req.open.InCanary, status, failed(state.Result, status))
+		tally.Served(&req.open, status, failed(state.Result, status))
 	case req.upgrade:
 		req.countUpgrade()
 	case req.rehearse(sent, state):

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
-
-	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // TestTakes: a canary gets its share of the clients, and no others when the share grows.
@@ -29,28 +27,6 @@ func TestTakes(t *testing.T) {
 	for share, want := range map[float64]bool{0: false, 1: true} {
 		if r := (Record{Mode: Canary, Share: share}); r.Takes("10.0.0.1") != want {
 			t.Errorf("a share of %v takes a client: %t", share, !want)
-		}
-	}
-}
-
-func TestTooManyErrors(t *testing.T) {
-	r := Record{Mode: Canary, MaxErrors: 0.01}
-	for _, tt := range []struct {
-		live, canary Served
-		want         bool
-	}{
-		{Served{100, 0}, Served{19, 19}, false}, // too few to tell
-		{Served{100, 0}, Served{20, 4}, false},
-		{Served{100, 0}, Served{20, 5}, true},
-		{Served{100, 50}, Served{20, 10}, false}, // the others fail as well
-		{Served{1000, 10}, Served{1000, 20}, false},
-		{Served{1000, 10}, Served{1000, 34}, true},
-		{Served{1000, 0}, Served{1000, 11}, true},
-		{Served{210, 27}, Served{36, 5}, false}, // by chance
-		{Served{}, Served{20, 20}, true},
-	} {
-		if got := r.TooManyErrors(Counts{Live: tt.live, Canary: tt.canary}); (got != "") != tt.want {
-			t.Errorf("%+v and %+v: %q", tt.live, tt.canary, got)
 		}
 	}
 }
@@ -122,53 +98,6 @@ func TestVerdict(t *testing.T) {
 		tt.edit(rec, r)
 		if r.Conclude(rec, now); r.Verdict != tt.want || r.Untested[0].Kind != "route" {
 			t.Errorf("%s: %s %q, untested %v; want %s", name, r.Verdict, r.Reasons, r.Untested, tt.want)
-		}
-	}
-}
-
-// A canary that turns bad after a long healthy run is noticed, and the usual failures of both groups are not.
-func TestWindow(t *testing.T) {
-	rec, began := &Record{Mode: Canary, MaxErrors: 0.01}, time.Now()
-	random := seedtest.Rand(1, 2)
-	var w Window
-	var c Counts
-	serve := func(s *Served, n int, rate float64) {
-		for range n {
-			if s.Requests++; random.Float64() < rate {
-				s.Failures++
-			}
-		}
-	}
-	const healthy = 3600
-	for second := range healthy + 60 {
-		rate := 0.05
-		if second >= healthy {
-			rate = 0.5
-		}
-		serve(&c.Live, 40, 0.05)
-		serve(&c.Canary, 2, rate)
-		if reason := w.TooManyErrors(rec, c, began.Add(time.Duration(second)*time.Second)); reason != "" {
-			if second < healthy || rec.TooManyErrors(c) != "" {
-				t.Errorf("after %d s: %s; in total: %q", second, reason, rec.TooManyErrors(c))
-			}
-			return
-		}
-	}
-	t.Error("half of the requests have failed for a minute")
-}
-
-func TestHold(t *testing.T) {
-	for _, tt := range []struct {
-		share  float64
-		canary Served
-		holds  bool
-	}{{0.05, Served{}, false}, {0.05, Served{10, 2}, true}, {1, Served{19, 0}, true}, {1, Served{20, 0}, false}, {1, Served{25, 4}, true}} {
-		rec := &Record{Mode: Canary, Share: tt.share, MaxErrors: 0.01, Schedule: &Schedule{Shares: []float64{0.05, 1}, MinRequests: Enough}}
-		if why := rec.hold(Counts{Canary: tt.canary}); (why != "") != tt.holds {
-			t.Errorf("at %v with %+v: %q", tt.share, tt.canary, why)
-		}
-		if why := rec.hold(Counts{Canary: tt.canary, Unanswered: ByGroup{Canary: 3}}); why == "" {
-			t.Errorf("at %v with %+v, it advances although requests hang", tt.share, tt.canary)
 		}
 	}
 }

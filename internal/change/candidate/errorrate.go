@@ -1,89 +1,112 @@
 package candidate
 
-import (
-	"fmt"
-	"math"
-	"time"
-)
+import "math"
 
+// The probabilities of aborting a harmless canary that the three tests may spend. Each is divided among the routes.
 const (
-	// Enough is how many requests of a canary must have been served before it is judged.
-	Enough = 20
-	// enoughFailures is how many of them must have failed.
-	enoughFailures = 5
+	alphaConcurrent = 0.002
+	alphaTotals     = 0.002
+	alphaFinal      = 0.003
 )
 
-// TooManyErrors says that a canary fails more often than it may, or "".
-func (r *Record) TooManyErrors(c Counts) string { return r.exceeds(c.Canary, c.Live, 3) }
+// sample is a number of requests and of the failures among them. They are fractions once they have been weighted.
+type sample struct{ n, failed float64 }
 
-// exceeds compares the error rates. Where the baseline has failures, chance alone separates the two, so the margin
-// grows by some standard errors.
-func (r *Record) exceeds(canary, live Served, standardErrors float64) string {
-	variance := live.Rate() * (1 - live.Rate()) * (1/float64(max(canary.Requests, 1)) + 1/float64(max(live.Requests, 1)))
-	limit := live.Rate() + r.MaxErrors + standardErrors*math.Sqrt(variance)
-	if r.Mode != Canary || canary.Requests < Enough || canary.Failures < enoughFailures || canary.Rate() <= limit {
-		return ""
+func sampleOf(s Served) sample { return sample{float64(s.Requests), float64(s.Failures)} }
+
+func (s sample) plus(o sample) sample { return sample{s.n + o.n, s.failed + o.failed} }
+
+func (s sample) times(weight float64) sample { return sample{s.n * weight, s.failed * weight} }
+
+func (s sample) rate() float64 {
+	if s.n == 0 {
+		return 0
 	}
-	reason := fmt.Sprintf("%d of %d requests have failed with the changes", canary.Failures, canary.Requests)
-	if live.Requests > 0 {
-		reason += fmt.Sprintf(", and %d of %d without them", live.Failures, live.Requests)
-	}
-	return reason
+	return s.failed / s.n
 }
 
-// hold says why a canary with a schedule must not advance, or returns "". Only promotion needs a minimum of requests,
-// because a small share may have no clients.
-func (r *Record) hold(c Counts) string {
-	if c.Canary.Rate() > c.Live.Rate()+r.MaxErrors {
-		return fmt.Sprintf("waiting for more requests, because %d of %d have failed", c.Canary.Failures, c.Canary.Requests)
+// logLikelihood is that of the sample at its own rate.
+func (s sample) logLikelihood() float64 {
+	p := s.rate()
+	if p <= 0 || p >= 1 {
+		return 0
 	}
-	pessimistic := func(s Served, unanswered uint64) float64 {
-		return Served{s.Requests + unanswered, s.Failures + unanswered}.Rate()
-	}
-	if pessimistic(c.Canary, c.Unanswered.Canary) > pessimistic(c.Live, c.Unanswered.Live)+r.MaxErrors {
-		return fmt.Sprintf("waiting for the responses to %d requests", c.Unanswered.Canary)
-	}
-	if _, more := r.Schedule.After(r.Share); !more && c.Canary.Requests < r.Schedule.MinRequests {
-		return fmt.Sprintf("waiting for requests that exercise the changes: %d of %d so far", c.Canary.Requests, r.Schedule.MinRequests)
-	}
-	return ""
+	return s.failed*math.Log(p) + (s.n-s.failed)*math.Log1p(-p)
 }
 
-// windowLength is how far back a [Window] looks.
-const windowLength = time.Minute
-
-// Window judges the recent requests of a canary, whose failures a long healthy run would hide in the totals.
-type Window struct{ samples []sample }
-
-type sample struct {
-	at           time.Time
-	live, canary Served
+// excess returns the number of standard errors by which the rate of a exceeds that of b plus a margin, or 0. It is the
+// root of the G statistic, which is close to normal also for few failures.
+func excess(a, b sample, margin float64) float64 {
+	if b.n == 0 || a.rate() <= b.rate()+margin {
+		return 0
+	}
+	b.failed += margin * b.n
+	return math.Sqrt(max(0, 2*(a.logLikelihood()+b.logLikelihood()-a.plus(b).logLikelihood())))
 }
 
-// TooManyErrors adds the current totals, and is [Record.TooManyErrors] for the last minute. Because it judges new
-// requests again and again, its margin for chance is wider.
-func (w *Window) TooManyErrors(r *Record, c Counts, now time.Time) string {
-	if n := len(w.samples); n > 0 && !(c.Live.includes(w.samples[n-1].live) && c.Canary.includes(w.samples[n-1].canary)) {
-		w.samples = nil // a node has restarted
+// The indexes of a [pair].
+const (
+	baseline = iota
+	canary
+)
+
+// pair has a sample of each group.
+type pair [2]sample
+
+func (p pair) plus(o pair) pair { return pair{p[0].plus(o[0]), p[1].plus(o[1])} }
+
+func (p pair) sum() sample { return p[0].plus(p[1]) }
+
+func (p pair) excess(margin float64) float64 { return excess(p[canary], p[baseline], margin) }
+
+// rejects is the mixture sequential probability ratio test (mSPRT) with a normal prior. However often it is evaluated
+// on growing samples, the probability that it ever rejects a difference within the margin is about alpha at most.
+func (p pair) rejects(margin, alpha float64) bool {
+	const priorRequests = 10 // the precision of the prior
+	z := p.excess(margin)
+	if z == 0 {
+		return false
 	}
-	w.samples = append(w.samples, sample{now, c.Live, c.Canary})
-	for now.Sub(w.samples[0].at) > windowLength {
-		w.samples = w.samples[1:]
-	}
-	live, canary := c.Live.since(w.samples[0].live), c.Canary.since(w.samples[0].canary)
-	if live.Requests < Enough {
-		live = c.Live // as at a share of 100%
-	}
-	if reason := r.exceeds(canary, live, 4); reason != "" {
-		return "in the last minute, " + reason
-	}
-	return ""
+	n := 1 / (1/p[canary].n + 1/p[baseline].n)
+	return z*z*n/(n+priorRequests)-math.Log1p(n/priorRequests) > -2*math.Log(alpha)
 }
 
-func (s Served) includes(earlier Served) bool {
-	return s.Requests >= earlier.Requests && s.Failures >= earlier.Failures
+// differs is the one-sided G-test, which may be evaluated only once.
+func (p pair) differs(alpha float64) bool {
+	return p.excess(0) > math.Sqrt2*math.Erfcinv(2*alpha)
 }
 
-func (s Served) since(earlier Served) Served {
-	return Served{Requests: s.Requests - earlier.Requests, Failures: s.Failures - earlier.Failures}
+// riskRatios are the alternatives of a [concurrentTest]: how many times as often the canary fails.
+var riskRatios = [...]float64{1.5, 3, 20}
+
+// concurrentTest is an mSPRT that is conditional on the number of failures in each interval. If the change is harmless,
+// they fall to the groups in proportion to their requests, however the error rate varies over time. It mixes over
+// [riskRatios] and over the interval in which the harm begins, so a long healthy run does not hide it.
+type concurrentTest struct {
+	ratios    [len(riskRatios)]float64 // likelihood ratios
+	intervals float64
+	recent    pair // decays over about a minute
+}
+
+func (t *concurrentTest) add(p pair, margin float64) {
+	const decay, maxLog = 1 - 1.0/60, 40
+	if p[canary].n == 0 || p[baseline].n == 0 {
+		return
+	}
+	t.intervals++
+	t.recent = pair{t.recent[0].times(decay), t.recent[1].times(decay)}.plus(p)
+	share, failed := p[canary].n/(p[canary].n+p[baseline].n), p[canary].failed-margin*p[canary].n
+	prior := 1 / (t.intervals * (t.intervals + 1)) // these add up to 1
+	for i, risk := range riskRatios {
+		evidence := failed*math.Log(risk) - (failed+p[baseline].failed)*math.Log1p(share*(risk-1))
+		t.ratios[i] = math.Exp(min(maxLog, math.Log(t.ratios[i]+prior)+evidence))
+	}
+}
+
+func (t *concurrentTest) rejects(margin, alpha float64) bool {
+	mean := 0.0
+	for _, ratio := range t.ratios {
+		mean += ratio / float64(len(t.ratios))
+	}
+	return mean > 1/alpha && t.recent.excess(margin) > 0
 }

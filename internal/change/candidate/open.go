@@ -1,19 +1,28 @@
 package candidate
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Open is a request in progress that a candidate may affect.
 type Open struct {
 	// InCanary is set if the canary serves it.
 	InCanary bool
+	// Route and Client are what it counts for in a canary.
+	Route  Route
+	Client string
 	// Affected reports whether the candidate affects it, as far as it has got.
 	Affected func() bool
 	// Responding is set when its response header is written.
 	Responding atomic.Bool
+
+	began time.Time
 }
 
 // Open registers a request, unless the tally is finished.
 func (t *Tally) Open(request *Open) {
+	request.began = time.Now()
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
 	if !t.finished {
@@ -61,17 +70,20 @@ func (t *Tally) Finish(giveUp bool, reason string) {
 }
 
 // unanswered counts the affected requests that still wait for their response header.
-func (t *Tally) unanswered() (n ByGroup) {
+func (t *Tally) unanswered() map[Route]Groups {
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
+	waiting := map[Route]Groups{}
 	for request := range t.open {
-		switch {
-		case request.Responding.Load() || !request.Affected():
-		case request.InCanary:
-			n.Canary++
-		default:
-			n.Live++
+		if request.Responding.Load() || !request.Affected() {
+			continue
 		}
+		groups := waiting[request.Route]
+		g := groups.of(request.InCanary)
+		if g.Unanswered++; time.Since(request.began) >= maxWait {
+			g.Overdue++
+		}
+		waiting[request.Route] = groups
 	}
-	return n
+	return waiting
 }

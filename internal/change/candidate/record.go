@@ -22,6 +22,8 @@ const (
 type Record struct {
 	// ID tells it from those before and after it.
 	ID string `json:"id"`
+	// Follows is the ID of the candidate whose changes it takes over. It is not stored.
+	Follows string `json:"-"`
 	// Namespace is the only one whose requests it can affect. It is empty if it can affect all.
 	Namespace string `json:"namespace,omitempty"`
 	// Mode is one of [Rehearsal] and [Canary].
@@ -34,6 +36,8 @@ type Record struct {
 	Schedule *Schedule `json:"schedule,omitempty"`
 	// MaxErrors is how many more of its requests may fail than of the others, from 0 to 1.
 	MaxErrors float64 `json:"maxErrors,omitempty"`
+	// Max4xx is the same for responses with 4xx. Without it, they are not judged.
+	Max4xx *float64 `json:"max4xx,omitempty"`
 	// MaxUndecided is the share of the affected requests that a conclusive rehearsal may leave undecided, from 0 to 1.
 	MaxUndecided float64 `json:"maxUndecided,omitempty"`
 	// Author has made it, if that is known.

@@ -53,6 +53,10 @@ type Report struct {
 	Ends      *time.Time `json:"ends,omitempty"`
 	Share     float64    `json:"share,omitempty"`
 	MaxErrors float64    `json:"maxErrors,omitempty"`
+	Max4xx    *float64   `json:"max4xx,omitempty"`
+	// Doubt describes a rate of a running canary that is above its limit, but not yet significantly.
+	Doubt    string   `json:"doubt,omitempty"`
+	Timeline Timeline `json:"timeline,omitzero"`
 	// Schedule is that of a canary that advances by itself. Waiting says why it does not, although it is due.
 	Schedule *Schedule `json:"schedule,omitempty"`
 	Waiting  string    `json:"waiting,omitempty"`
@@ -78,7 +82,7 @@ type Report struct {
 func NewReport(rec *Record, now time.Time) *Report {
 	r := &Report{
 		ID: rec.ID, Namespace: rec.Namespace, Mode: rec.Mode, State: Running, Reason: rec.Aborted, Author: rec.Author, Began: rec.Began,
-		Share: rec.Share, MaxErrors: rec.MaxErrors, Schedule: rec.Schedule, Changes: rec.Changes, Nodes: []string{}, Missing: []string{}, Counts: Sum(),
+		Share: rec.Share, MaxErrors: rec.MaxErrors, Max4xx: rec.Max4xx, Schedule: rec.Schedule, Changes: rec.Changes, Nodes: []string{}, Missing: []string{}, Counts: Sum(),
 	}
 	if !rec.Ends.IsZero() {
 		r.Ends = &rec.Ends
@@ -109,9 +113,6 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 	if r.Mode == Canary {
 		if r.Stopped != "" && r.State == Running {
 			r.State, r.Reason = Aborted, r.Stopped
-		}
-		if r.State == Running && r.Schedule != nil && !now.Before(r.Schedule.Due) {
-			r.Waiting = rec.hold(r.Counts)
 		}
 		return
 	}

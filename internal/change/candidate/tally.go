@@ -3,7 +3,6 @@ package candidate
 import (
 	"cmp"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -48,6 +47,8 @@ type Counts struct {
 	Rejected ByGroup `json:"rejected,omitzero"`
 	// Unanswered are the requests of both that are waiting for their response.
 	Unanswered ByGroup `json:"unanswered,omitzero"`
+	// Routes has both groups by route. Between nodes, it has all routes and begins with the total.
+	Routes []RouteCounts `json:"routes,omitempty"`
 	// Stopped is why a node has stopped a canary on its own.
 	Stopped string `json:"stopped,omitempty"`
 	// Exercised are the positions in [Record.Changes] of the changes that decided requests have used.
@@ -66,9 +67,12 @@ func (g *ByGroup) add(o ByGroup) { g.Live += o.Live; g.Canary += o.Canary }
 
 // Tally counts on one node. Its methods may be called from any goroutine.
 type Tally struct {
+	// Judge decides on this node about a canary.
+	Judge Judge
+
 	requests, untouched, touched, skipped atomic.Uint64
 	pending                               atomic.Int64
-	served                                [2]struct{ requests, failures, rejected atomic.Uint64 }
+	routes                                routeTallies
 	stopped                               atomic.Pointer[string]
 	restarted                             atomic.Bool
 
@@ -99,20 +103,6 @@ func (t *Tally) Touched() { t.requests.Add(1); t.touched.Add(1) }
 
 // Skipped counts a request that there was no time to decide.
 func (t *Tally) Skipped() { t.skipped.Add(1) }
-
-// Served counts a response that a client has got, from the candidate or from the table in use.
-func (t *Tally) Served(byCandidate bool, status int, failed bool) {
-	s := &t.served[0]
-	if byCandidate {
-		s = &t.served[1]
-	}
-	s.requests.Add(1)
-	if failed {
-		s.failures.Add(1)
-	} else if status >= http.StatusBadRequest {
-		s.rejected.Add(1)
-	}
-}
 
 // Stop makes this node serve all clients without the canary. It reports whether it is the first call.
 func (t *Tally) Stop(reason string) bool { return t.stopped.CompareAndSwap(nil, &reason) }
@@ -186,12 +176,11 @@ func shortened(text string) string {
 
 // Counts is what there is so far.
 func (t *Tally) Counts() Counts {
-	c := Counts{Requests: t.requests.Load(), Touched: t.touched.Load(), Skipped: t.skipped.Load(), Unanswered: t.unanswered()}
-	for i, s := range [...]*Served{&c.Live, &c.Canary} {
-		s.Failures = t.served[i].failures.Load()
-		s.Requests = t.served[i].requests.Load()
-	}
-	c.Rejected, c.Restarted = ByGroup{t.served[0].rejected.Load(), t.served[1].rejected.Load()}, t.restarted.Load()
+	c := Counts{Requests: t.requests.Load(), Touched: t.touched.Load(), Skipped: t.skipped.Load(), Restarted: t.restarted.Load()}
+	c.Routes = t.routes.counts(t.unanswered())
+	live, tried := c.Routes[0].Live, c.Routes[0].Canary
+	c.Live, c.Canary = live.Served, tried.Served
+	c.Rejected, c.Unanswered = ByGroup{live.Rejected, tried.Rejected}, ByGroup{live.Unanswered, tried.Unanswered}
 	if reason := t.stopped.Load(); reason != nil {
 		c.Stopped = *reason
 	}
@@ -210,7 +199,7 @@ func (t *Tally) Counts() Counts {
 
 // Sum adds up what several nodes have counted.
 func Sum(all ...Counts) Counts {
-	sum := Counts{Undecided: map[string]uint64{}, Findings: []Finding{}}
+	sum := Counts{Undecided: map[string]uint64{}, Findings: []Finding{}, Routes: sumRoutes(all)}
 	at := map[Difference]int{}
 	for _, c := range all {
 		sum.Requests += c.Requests

@@ -1,0 +1,131 @@
+package candidate
+
+const (
+	// Enough is how many requests a group needs before its totals are compared.
+	Enough = 20
+	// enoughFailures is how many failures a sequential test needs, and finalFailures how many the final one does.
+	enoughFailures, finalFailures = 5, 3
+	// harm is the rise of the rate that a canary in doubt must rule out.
+	harm = 0.1
+)
+
+// comparison compares one rate of the two groups, on one route or in total.
+type comparison struct {
+	concurrent concurrentTest
+	filter     burstFilter
+	all        pair
+	seconds    [2]int // with requests
+	alone      bool   // whether the canary has had requests in a second in which the baseline had none
+	earlier    sample // the route's requests before the canary began
+}
+
+// limits are what the comparisons of one signal have in common.
+type limits struct {
+	margin float64
+	// tests is the number of comparisons among which the probability of a false alarm is divided.
+	tests float64
+	// usual is the baseline's rate on all routes.
+	usual float64
+	// young is set while the canary has no history that could tell a burst from the usual rate.
+	young bool
+}
+
+// add records a second. During an outage of all routes, only the concurrent test learns from it.
+func (c *comparison) add(p pair, second int, margin float64, outage bool) {
+	c.concurrent.add(p, margin)
+	c.all = c.all.plus(p)
+	c.alone = c.alone || p[canary].n > 0 && p[baseline].n == 0
+	for group, s := range p {
+		if s.n > 0 {
+			c.seconds[group]++
+		}
+	}
+	if !outage {
+		c.filter.add(p, second)
+	}
+}
+
+// outage reports whether a strong burst is in progress, which quiet routes cannot recognize by themselves.
+func (c *comparison) outage() bool {
+	return c.filter.best.burst.sum().rate() > 0.25 && !c.filter.lasting()
+}
+
+// young reports whether the canary has had all requests from its first seconds, and for no longer than a burst may last.
+func (c *comparison) young() bool { return c.seconds[baseline] < 8 && c.seconds[canary] <= 30 }
+
+// totals returns the requests outside bursts. A baseline that is too small is replaced by the best that is known.
+func (c *comparison) totals(l limits) pair {
+	const certain = 1e6
+	p := c.filter.best.usual
+	if l.young {
+		p = c.all
+	}
+	switch own := p[baseline]; {
+	case own.n >= Enough:
+	case c.all[baseline].n >= Enough: // it was failing throughout, as when the change is a repair
+		p[baseline] = c.all[baseline]
+	case c.earlier.n >= Enough:
+		p[baseline] = own.plus(c.earlier)
+	case own.n > 0:
+		p[baseline] = sample{1, min(1, max(own.rate(), l.usual)+harm)}.times(certain)
+	default:
+		p[baseline] = sample{1, l.usual}.times(certain)
+	}
+	return p
+}
+
+// burst returns the canary's part of the burst in progress. The baseline is the usual one, unless it shares the burst.
+func (c *comparison) burst(l limits) pair {
+	p, usual := c.filter.best.burst, c.totals(l)[baseline]
+	if p[baseline].n < Enough || excess(p[baseline], usual, 0) < 3 {
+		p[baseline] = usual
+	}
+	return p
+}
+
+// rejects reports whether a sequential test shows that the canary, which has served so many requests, is above its limit.
+func (c *comparison) rejects(l limits, requests uint64) bool {
+	switch {
+	case c.all[canary].failed < enoughFailures:
+		return false
+	case c.concurrent.rejects(l.margin, alphaConcurrent/l.tests):
+		return true
+	case !c.alone || requests < Enough:
+		return false
+	}
+	alpha := alphaTotals / l.tests
+	return c.totals(l).rejects(l.margin, alpha) || c.filter.lasting() && c.burst(l).rejects(l.margin, alpha)
+}
+
+// doubtful reports whether the canary is above its limit, and may be so by as much as [harm]. A quiet route must be a
+// standard error above it, or one of many would always be in doubt.
+func (c *comparison) doubtful(l limits) bool {
+	const busy = 200
+	p := c.totals(l)
+	if p[canary].n < c.all[canary].n*3/4 && excess(c.all[canary], p[baseline], l.margin) > 2 { // too much was set aside
+		return true
+	}
+	if !l.young {
+		p = p.plus(c.filter.best.burst)
+	}
+	z := p.excess(l.margin)
+	harmful := sample{1, min(1, p[baseline].rate()+l.margin+harm)}.times(p[baseline].n)
+	return (z > 1 || z > 0 && p[canary].n >= busy) && excess(harmful, p[canary], 0) < 4
+}
+
+// failing reports whether the canary is in what may be a burst or the beginning of lasting harm.
+func (c *comparison) failing(l limits) bool {
+	p := c.burst(l)
+	return p[canary].failed >= finalFailures && p.excess(l.margin) > 3
+}
+
+// rejectsFinally decides when no more requests will be awaited. A burst from which the canary has not recovered counts.
+func (c *comparison) rejectsFinally(l limits) bool {
+	p := c.totals(l)
+	return p[canary].failed >= finalFailures && p.differs(alphaFinal/l.tests) && p.excess(l.margin) > 2 || c.failing(l)
+}
+
+// recentRate returns the canary's rate in the latest seconds.
+func (c *comparison) recentRate() float64 {
+	return max(c.filter.best.burst[canary].rate(), c.concurrent.recent[canary].rate())
+}

@@ -1,0 +1,261 @@
+package candidate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// extraSteps is by how many times its duration a step is extended while the canary is in doubt.
+	extraSteps = 4
+	// maxWait is how long a step waits for responses, and for the end of a burst.
+	maxWait = 5 * time.Minute
+	// shownRoutes is how many routes a report lists.
+	shownRoutes = 20
+)
+
+// Decision is what to do with a canary.
+type Decision struct {
+	// Abort is the reason to abort it, if there is one.
+	Abort string
+	// Advance is set if its step is over.
+	Advance bool
+}
+
+// Judge decides about a canary by the counts of all nodes. The zero value is ready, and safe for concurrent use.
+type Judge struct {
+	mu       sync.Mutex
+	earlier  map[Route]Group
+	byRoute  map[Route]*judgedRoute
+	routes   []*judgedRoute // the total first
+	nodes    int
+	second   int // counts the observations
+	limits   [signals]limits
+	timeline Timeline
+
+	due       time.Time // of the step that the next two are about
+	heldSince time.Time
+	waiting   string
+}
+
+type judgedRoute struct {
+	RouteCounts // the latest
+	by          [signals]comparison
+}
+
+// SetEarlier provides the requests of routes before the canary began, which stand in for a missing baseline. It
+// precedes [Judge.Observe].
+func (j *Judge) SetEarlier(routes map[Route]Group) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.earlier = routes
+}
+
+// Observe takes the [Sum] of the counts of so many nodes. It is called about once a second.
+func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decision {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.limits[failures].margin, j.limits[rejections].margin = rec.MaxErrors, 1
+	if rec.Max4xx != nil {
+		j.limits[rejections].margin = *rec.Max4xx
+	}
+	backlog := c.Restarted && nodes > max(j.nodes, 1)
+	j.nodes, j.second = nodes, j.second+1
+	for _, counts := range c.Routes {
+		j.record(counts, backlog, rec.Share, now)
+	}
+	if len(j.routes) == 0 {
+		return Decision{}
+	}
+	j.updateLimits()
+	if reason := j.find(func(r *judgedRoute, c *comparison, l limits) bool { return c.rejects(l, r.Canary.Requests) }); reason != "" {
+		return Decision{Abort: reason}
+	}
+	if rec.Schedule == nil || now.Before(rec.Schedule.Due) {
+		return Decision{}
+	}
+	if !j.due.Equal(rec.Schedule.Due) {
+		j.due, j.heldSince = rec.Schedule.Due, now
+	}
+	if j.waiting = j.hold(rec, now); j.waiting != "" {
+		return Decision{}
+	}
+	reason := j.finalReason(rec)
+	return Decision{Abort: reason, Advance: reason == ""}
+}
+
+// record adds what a route has counted since the last call. A backlog is what other nodes counted before this one
+// restarted. They have judged it, and its bursts cannot be told apart here, so only its baseline is kept.
+func (j *Judge) record(counts RouteCounts, backlog bool, share float64, now time.Time) {
+	r := j.route(counts.Route)
+	live, liveOK := counts.Live.since(r.Live)
+	tried, triedOK := counts.Canary.since(r.Canary)
+	if r.RouteCounts = counts; !liveOK || !triedOK {
+		return
+	}
+	if backlog {
+		tried = Group{}
+	} else if counts.Route == (Route{}) {
+		j.timeline.add(Groups{live, tried}, share, now)
+	}
+	for signal, l := range j.limits {
+		if total := j.routes[0]; l.margin < 1 || signal == failures || r.Live.Rejected+r.Canary.Rejected > 0 { // a limit may be set later
+			p := pair{sampleOf(live.Judged[signal]), sampleOf(tried.Judged[signal])}
+			r.by[signal].add(p, j.second, l.margin, r != total && total.by[signal].outage())
+		}
+	}
+}
+
+// maxUsual caps the rates that stand in for a baseline. They may be those of an outage, or of an earlier canary.
+var maxUsual = [...]float64{failures: 0.1, rejections: 0.5}
+
+func (j *Judge) route(route Route) *judgedRoute {
+	if r := j.byRoute[route]; r != nil {
+		return r
+	}
+	if j.byRoute == nil {
+		j.byRoute = map[Route]*judgedRoute{}
+	}
+	r, earlier := new(judgedRoute), j.earlier[route]
+	j.byRoute[route], j.routes = r, append(j.routes, r)
+	for signal, failed := range [signals]uint64{earlier.Failures, earlier.Rejected} {
+		n := float64(earlier.Requests)
+		s, total := sample{n, min(float64(failed), n*maxUsual[signal])}, &j.routes[0].by[signal]
+		r.by[signal].earlier, total.earlier = s, total.earlier.plus(s)
+	}
+	return r
+}
+
+// judged returns the total and the routes, or only the total if that is the same as its one route.
+func (j *Judge) judged() []*judgedRoute {
+	if len(j.routes) == 2 && j.routes[0].Groups == j.routes[1].Groups {
+		return j.routes[:1]
+	}
+	return j.routes
+}
+
+// updateLimits applies Bonferroni's correction for the comparisons that have enough failures to reject.
+func (j *Judge) updateLimits() {
+	tests := 0.0
+	j.find(func(_ *judgedRoute, c *comparison, _ limits) bool {
+		if c.all[canary].failed >= finalFailures {
+			tests++
+		}
+		return false
+	})
+	for signal := range j.limits {
+		l := &j.limits[signal]
+		l.young = j.routes[0].by[signal].young()
+		l.tests, l.usual = max(tests, 1), min(j.routes[0].Live.Judged[signal].Rate(), maxUsual[signal])
+	}
+}
+
+// find describes a comparison that is wanted, preferably of a route, or returns "".
+func (j *Judge) find(wanted func(*judgedRoute, *comparison, limits) bool) string {
+	for signal, l := range j.limits {
+		for _, r := range slices.Backward(j.judged()) {
+			if l.margin < 1 && wanted(r, &r.by[signal], l) {
+				return r.describe(signal)
+			}
+		}
+	}
+	return ""
+}
+
+func (r *judgedRoute) describe(signal int) string {
+	verb, tried, live := "have failed", r.Canary.Failures, r.Live.Failures
+	if signal == rejections {
+		verb, tried, live = "got a 4xx status", r.Canary.Rejected, r.Live.Rejected
+	}
+	text := fmt.Sprintf("%d of %d requests %s with the changes", tried, r.Canary.Requests, verb)
+	if r.Live.Requests > 0 {
+		text += fmt.Sprintf(", and %d of %d without them", live, r.Live.Requests)
+	}
+	text += r.place()
+	if recent := r.by[signal].recentRate(); recent > 2*(Served{r.Canary.Requests, tried}).Rate() {
+		text += fmt.Sprintf("; the canary's rate has risen to %.1f%%", 100*recent)
+	}
+	return text
+}
+
+func (r *judgedRoute) place() string {
+	if r.Name == "" {
+		return ""
+	}
+	return ", on route " + r.Namespace + "/" + r.Name
+}
+
+// hold says why a step that is due continues, or returns "". Only a lack of requests holds it without a time limit.
+func (j *Judge) hold(rec *Record, now time.Time) string {
+	_, more := rec.Schedule.After(rec.Share)
+	total, held := j.routes[0].Canary, now.Sub(j.heldSince)
+	if r := j.hanging(rec, false); r != nil && held < maxWait {
+		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.place())
+	}
+	if !more && j.hanging(rec, true) == nil && total.Requests < rec.Schedule.MinRequests { // not before: a small share may have no clients
+		if total.Unanswered == 0 {
+			j.heldSince = now
+		}
+		return fmt.Sprintf("waiting for requests that exercise the changes: %d of %d so far", total.Requests, rec.Schedule.MinRequests)
+	}
+	extend := held < extraSteps*rec.Schedule.Step || !more && total.Requests+total.Overdue < Enough
+	if doubt := j.find(func(_ *judgedRoute, c *comparison, l limits) bool {
+		return extend && c.doubtful(l) || held < extraSteps*rec.Schedule.Step+maxWait && c.failing(l)
+	}); doubt != "" {
+		return "waiting for more requests, because " + doubt
+	}
+	return ""
+}
+
+// hanging returns a route on which too many of the canary's requests have no response, or nil. With overdue, one
+// of them must have waited for [maxWait].
+func (j *Judge) hanging(rec *Record, overdue bool) *judgedRoute {
+	of := func(g Group) Served { return Served{g.Requests + g.Unanswered, g.Unanswered} }
+	for _, r := range slices.Backward(j.judged()) {
+		margin := rec.MaxErrors
+		if r.Name != "" { // among many routes, a quiet one always has a request in progress
+			margin += harm
+		}
+		if of(r.Canary).Rate() > of(r.Live).Rate()+margin && (!overdue || r.Canary.Overdue > 0) {
+			return r
+		}
+	}
+	return nil
+}
+
+// finalReason says why a canary is aborted at the end of a step, or returns "".
+func (j *Judge) finalReason(rec *Record) string {
+	if r := j.hanging(rec, true); r != nil {
+		return fmt.Sprintf("%d requests have no response with the changes, the oldest after %.0f minutes%s", r.Canary.Unanswered, maxWait.Minutes(), r.place())
+	}
+	if _, more := rec.Schedule.After(rec.Share); more {
+		return ""
+	}
+	return j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.rejectsFinally(l) })
+}
+
+// Describe adds what the judge knows to a concluded report, and reduces its routes to those with the most failures.
+func (j *Judge) Describe(r *Report) {
+	r.Routes = slices.DeleteFunc(r.Routes, func(c RouteCounts) bool { return c.Name == "" || r.Mode != Canary })
+	added := func(c RouteCounts) float64 { return float64(c.Canary.Failures) * max(0, c.Canary.Rate()-c.Live.Rate()) }
+	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
+		return cmp.Or(cmp.Compare(added(b), added(a)), cmp.Compare(b.Canary.Rejected, a.Canary.Rejected), cmp.Compare(b.Canary.Requests, a.Canary.Requests))
+	})
+	r.Routes = r.Routes[:min(len(r.Routes), shownRoutes)]
+	for i := range r.Routes {
+		r.Routes[i].Groups = r.Routes[i].public()
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	r.Timeline = Timeline{j.timeline.Step, slices.Clone(j.timeline.Points)}
+	if r.State != Running {
+		return
+	}
+	r.Doubt = j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.doubtful(l) || c.failing(l) })
+	if r.Schedule != nil && r.Schedule.Due.Equal(j.due) {
+		r.Waiting = j.waiting
+	}
+}

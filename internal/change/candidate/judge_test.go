@@ -1,0 +1,136 @@
+package candidate
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// send serves n requests of as many clients, of which the first bad get a status.
+func (r *run) send(route string, inCanary bool, n, bad, status int) {
+	for i := range n {
+		request, got := Open{InCanary: inCanary, Route: Route{"n", route}, Client: fmt.Sprint(r.now.Unix()*1000 + int64(i))}, 200
+		if i < bad {
+			got = status
+		}
+		r.nodes[i%len(r.nodes)].Served(&request, got, got >= 500)
+	}
+}
+
+// split serves 100 requests by the current share. The percentages fail.
+func (r *run) split(live, tried, status int) {
+	n := int(r.rec.Share * 100)
+	r.send("r", true, n, n*tried/100, status)
+	r.send("r", false, 100-n, (100-n)*live/100, status)
+}
+
+func during(second, from, to, percent int) int {
+	if second >= from && second < to {
+		return percent
+	}
+	return 0
+}
+
+func TestJudge(t *testing.T) {
+	staged := func(seconds time.Duration) *run { return newRun(2, seconds*time.Second, 0.2, 1) }
+	afterErrors := func(failed uint64) *run {
+		r := newRun(1, time.Minute, 1)
+		r.judge.SetEarlier(map[Route]Group{{"n", "r"}: {Served: Served{1000, failed}}})
+		return r
+	}
+	for name, tt := range map[string]struct {
+		run      *run
+		traffic  func(r *run, second int)
+		state    string
+		from, to int // the second of the end
+		reason   string
+	}{
+		"healthy":          {staged(10), func(r *run, _ int) { r.split(5, 5, 500) }, Promoted, 20, 20, ""},
+		"broken":           {staged(10), func(r *run, _ int) { r.split(0, 100, 500) }, Aborted, 1, 1, "20 of 20 requests have failed with the changes, and 0 of 80"},
+		"no requests":      {staged(1), func(*run, int) {}, Running, 1000, 1000, ""},
+		"a new guard":      {staged(10), func(r *run, _ int) { r.split(0, 100, 401) }, Promoted, 20, 20, ""},
+		"a partial repair": {staged(20), func(r *run, _ int) { r.split(100, 20, 500) }, Promoted, 40, 40, ""},
+		"max4xx": {staged(10), func(r *run, _ int) {
+			r.rec.Max4xx = new(0.05)
+			r.split(10, 50, 401)
+		}, Aborted, 1, 10, "got a 4xx status"},
+		"within maxErrors": {staged(30), func(r *run, _ int) {
+			r.rec.MaxErrors = 0.3
+			r.split(0, 20, 500)
+		}, Promoted, 60, 60, ""},
+		"a quiet route": {staged(10), func(r *run, second int) {
+			r.split(0, 0, 500)
+			if second%5 == 0 || r.rec.Share == 1 && second%2 == 0 {
+				r.send("quiet", true, 1, 1, 500)
+			}
+		}, Aborted, 1, 100, "on route n/quiet"},
+		"one client is all":    {newRun(1, 0, 1), func(r *run, s int) { r.nodes[0].Served(&Open{InCanary: true}, 200, s%3 == 0) }, Aborted, 20, 20, ""},
+		"an outage of both":    {staged(60), func(r *run, s int) { r.split(during(s, 0, 40, 100), during(s, 0, 40, 100), 500) }, Promoted, 120, 240, ""},
+		"a burst at 100%":      {staged(20), func(r *run, s int) { r.split(0, during(s, 20, 30, 100), 500) }, Promoted, 40, 60, ""},
+		"a burst of its own":   {staged(60), func(r *run, s int) { r.split(0, during(s, 40, 45, 100), 500) }, Aborted, 41, 43, ""},
+		"bad after a long run": {newRun(1, 0, 0.2), func(r *run, s int) { r.split(5, 5+during(s, 600, 1000, 45), 500) }, Aborted, 601, 620, ""},
+		"bad at the very end":  {staged(200), func(r *run, s int) { r.split(0, during(s, 398, 1000, 20), 500) }, Aborted, 480, 500, "has risen"},
+		"as before the canary": {afterErrors(50), func(r *run, _ int) { r.split(0, 5, 500) }, Promoted, 60, 60, ""},
+		"worse than before":    {afterErrors(50), func(r *run, _ int) { r.split(0, 15, 500) }, Aborted, 1, 20, ""},
+		"broken a second time": {afterErrors(1000), func(r *run, _ int) { r.split(0, 100, 500) }, Aborted, 1, 1, ""},
+		"a node restarts at 100%": {staged(20), func(r *run, second int) {
+			if second == 25 {
+				r.nodes = []*Tally{NewTally(), NewTally()}
+			}
+			r.split(10, 10, 500)
+		}, Promoted, 40, 40, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			state, second := tt.run.play(1000, func(second int) { tt.traffic(tt.run, second) })
+			if reason := tt.run.rec.Aborted; state != tt.state || second < tt.from || second > tt.to || !strings.Contains(reason, tt.reason) {
+				t.Errorf("%s after %d s: %q; want %s after %d to %d s: %q", state, second, reason, tt.state, tt.from, tt.to, tt.reason)
+			}
+		})
+	}
+}
+
+func TestHangingRequestsEndCanary(t *testing.T) {
+	for _, healthy := range []int{0, 200} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRun(1, time.Second, 1)
+			state, _ := r.play(400, func(int) {
+				r.send("r", true, healthy, 0, 0)
+				r.nodes[0].Open(&Open{InCanary: true, Route: Route{"n", "hangs"}, Affected: func() bool { return true }})
+				time.Sleep(time.Second)
+			})
+			if state != Aborted || !strings.Contains(r.rec.Aborted, "no response") {
+				t.Errorf("beside %d healthy requests a second: %s %q", healthy, state, r.rec.Aborted)
+			}
+		})
+	}
+}
+
+func TestCountsOfOlderNode(t *testing.T) {
+	r := newRun(1, 0, 1)
+	if d := r.judge.Observe(r.rec, Sum(r.nodes[0].Counts(), Counts{Canary: Served{20, 20}}), 2, r.now); d.Abort == "" {
+		t.Error("its failures are ignored")
+	}
+}
+
+func TestReportIsBounded(t *testing.T) {
+	r := newRun(1, 0, 0.5)
+	r.play(1000, func(int) { r.send("r", true, 1, 0, 0) })
+	r.send("worst", true, 1, 1, 500)
+	for i := range maxRoutes {
+		r.send(fmt.Sprint(i), false, 1, 0, 0)
+	}
+	report := NewReport(r.rec, r.now)
+	if report.Counts = r.counts(); len(report.Routes) != 1+maxRoutes || report.Live.Requests != maxRoutes {
+		t.Errorf("%d routes and %+v", len(report.Routes), report.Live)
+	}
+	r.judge.Describe(report)
+	var sum Groups
+	for _, p := range report.Timeline.Points {
+		sum.add(p.Groups)
+	}
+	if n := len(report.Timeline.Points); n > maxPoints || sum.Canary.Requests != 1000 || len(report.Routes) != shownRoutes || report.Routes[0].Name != "worst" {
+		t.Errorf("%d points with %+v, and the routes %+v", n, sum, report.Routes)
+	}
+}

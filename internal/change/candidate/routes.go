@@ -1,0 +1,212 @@
+package candidate
+
+import (
+	"cmp"
+	"hash/fnv"
+	"net/http"
+	"slices"
+	"sync"
+)
+
+const (
+	// maxRoutes is how many routes a node counts separately. Further ones count only in the total.
+	maxRoutes = 2000
+	// clientBuckets is the number of buckets into which clients are hashed.
+	clientBuckets = 64
+)
+
+// The signals that a canary is judged by.
+const (
+	failures = iota
+	rejections
+	signals
+)
+
+// Route names a route. The zero value stands for all affected requests.
+type Route struct {
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name,omitempty"`
+}
+
+// Group counts the requests of the baseline or of the canary.
+type Group struct {
+	Served
+	// Rejected are the responses with 4xx.
+	Rejected uint64 `json:"rejected,omitempty"`
+	// Unanswered are waiting for their response, and Overdue have done so for [maxWait].
+	Unanswered uint64 `json:"unanswered,omitempty"`
+	Overdue    uint64 `json:"overdue,omitempty"`
+	// Judged has, for each signal, the requests without those of the worst clients. Only nodes exchange it.
+	Judged [signals]Served `json:"judged,omitzero"`
+}
+
+func (g *Group) add(o Group) {
+	g.Served.add(o.Served)
+	g.Rejected, g.Unanswered, g.Overdue = g.Rejected+o.Rejected, g.Unanswered+o.Unanswered, g.Overdue+o.Overdue
+	for i := range g.Judged {
+		g.Judged[i].add(o.Judged[i])
+	}
+}
+
+// since returns the requests that have ended after an earlier count. It fails if a node has lost its counts meanwhile.
+func (g Group) since(earlier Group) (_ Group, ok bool) {
+	ok = g.Rejected >= earlier.Rejected
+	minus := func(a, b Served) Served {
+		ok = ok && a.Failures >= b.Failures && a.Requests-a.Failures >= b.Requests-b.Failures
+		return Served{a.Requests - b.Requests, a.Failures - b.Failures}
+	}
+	d := Group{Served: minus(g.Served, earlier.Served), Rejected: g.Rejected - earlier.Rejected}
+	for i := range d.Judged {
+		d.Judged[i] = minus(g.Judged[i], earlier.Judged[i])
+	}
+	return d, ok
+}
+
+// Groups has both groups.
+type Groups struct {
+	Live   Group `json:"live"`
+	Canary Group `json:"canary"`
+}
+
+func (g *Groups) add(o Groups) { g.Live.add(o.Live); g.Canary.add(o.Canary) }
+
+func (g *Groups) of(inCanary bool) *Group {
+	if inCanary {
+		return &g.Canary
+	}
+	return &g.Live
+}
+
+// RouteCounts has the affected requests of a route.
+type RouteCounts struct {
+	Route
+	Groups
+}
+
+// routeTallies counts the requests of a canary on one node.
+type routeTallies struct {
+	mu      sync.Mutex
+	total   routeTally
+	byRoute map[Route]*routeTally
+}
+
+type routeTally struct {
+	Groups
+	requests [clientBuckets]uint64
+	// recent counts the failures of each client, by group and signal. All are halved when one reaches maxRecent.
+	recent [2][signals][clientBuckets]uint8
+}
+
+const maxRecent = 8
+
+// Served counts the response to an affected request of a canary or its baseline.
+func (t *Tally) Served(request *Open, status int, failed bool) {
+	hash := fnv.New32a()
+	_, _ = hash.Write([]byte(request.Client))
+	client, hit := int(hash.Sum32()%clientBuckets), [signals]bool{failed, !failed && status >= http.StatusBadRequest}
+	all := &t.routes
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.total.count(request.InCanary, client, hit, &all.total)
+	if route := all.of(request.Route); route != nil {
+		route.count(request.InCanary, client, hit, &all.total)
+	}
+}
+
+// of returns the tally of a route, or nil if it is not counted separately.
+func (all *routeTallies) of(route Route) *routeTally {
+	r := all.byRoute[route]
+	if r == nil && route != (Route{}) && len(all.byRoute) < maxRoutes {
+		if r = new(routeTally); all.byRoute == nil {
+			all.byRoute = map[Route]*routeTally{}
+		}
+		all.byRoute[route] = r
+	}
+	return r
+}
+
+func (r *routeTally) count(inCanary bool, client int, hit [signals]bool, total *routeTally) {
+	g, recent := &r.Live, &r.recent[baseline]
+	if inCanary {
+		g, recent = &r.Canary, &r.recent[canary]
+	}
+	g.Requests++
+	r.requests[client]++
+	for signal, counter := range [signals]*uint64{&g.Failures, &g.Rejected} {
+		clients, one := &recent[signal], Served{Requests: 1}
+		ignored := r.ignores(clients, client, total)
+		if hit[signal] {
+			one.Failures = 1
+			*counter++
+			if clients[client]++; clients[client] == maxRecent {
+				for i := range clients {
+					clients[i] /= 2
+				}
+			}
+		}
+		if !ignored {
+			g.Judged[signal].add(one)
+		}
+	}
+}
+
+// ignores reports whether a client is one of the two with the most recent failures, and the others send enough to judge
+// by. It does not depend on the outcome of the request, so it does not bias the rate if all clients are alike.
+func (r *routeTally) ignores(recent *[clientBuckets]uint8, client int, total *routeTally) bool {
+	if recent[client] == 0 {
+		return false
+	}
+	var worst, onRoute, inTotal uint64
+	for i, n := range recent {
+		if n < recent[client] {
+			continue
+		}
+		if worst++; worst > 2 {
+			return false
+		}
+		onRoute, inTotal = onRoute+r.requests[i], inTotal+total.requests[i]
+	}
+	return 3*inTotal < total.Live.Requests+total.Canary.Requests && 10*onRoute < 9*(r.Live.Requests+r.Canary.Requests)
+}
+
+// counts returns the total, followed by the routes. waiting has their requests in progress.
+func (all *routeTallies) counts(waiting map[Route]Groups) []RouteCounts {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	list := append(make([]RouteCounts, 0, 1+len(all.byRoute)), RouteCounts{Groups: all.total.Groups})
+	for route, groups := range waiting {
+		list[0].add(groups)
+		all.of(route) // none of its requests may have ended
+	}
+	for route, r := range all.byRoute {
+		one := RouteCounts{route, r.Groups}
+		one.add(waiting[route])
+		list = append(list, one)
+	}
+	return list
+}
+
+// sumRoutes adds up the routes of several nodes. They are sorted, so the total is first.
+func sumRoutes(all []Counts) []RouteCounts {
+	var list []RouteCounts
+	for _, c := range all {
+		if list = append(list, c.Routes...); len(c.Routes) == 0 { // a node below feature level 14 has only totals
+			list = append(list, RouteCounts{Groups: Groups{
+				Live:   Group{Served: c.Live, Rejected: c.Rejected.Live, Unanswered: c.Unanswered.Live, Judged: [signals]Served{c.Live}},
+				Canary: Group{Served: c.Canary, Rejected: c.Rejected.Canary, Unanswered: c.Unanswered.Canary, Judged: [signals]Served{c.Canary}},
+			}})
+		}
+	}
+	slices.SortFunc(list, func(a, b RouteCounts) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+	})
+	sums := list[:0]
+	for _, r := range list {
+		if n := len(sums); n > 0 && sums[n-1].Route == r.Route {
+			sums[n-1].add(r.Groups)
+		} else {
+			sums = append(sums, r)
+		}
+	}
+	return sums
+}

@@ -1,0 +1,48 @@
+package candidate
+
+import "time"
+
+const maxPoints = 120
+
+// Timeline has the affected requests of a canary over time, since this node began to follow it.
+type Timeline struct {
+	// Step is the length of a point. It doubles whenever there would be more than 120.
+	Step   time.Duration `json:"step"`
+	Points []Point       `json:"points"`
+}
+
+// Point has the requests that ended in one step, and the canary's share at its end.
+type Point struct {
+	Time  time.Time `json:"time"`
+	Share float64   `json:"share"`
+	Groups
+}
+
+func (t *Timeline) add(g Groups, share float64, now time.Time) {
+	if t.Points == nil {
+		t.Step, t.Points = 2*time.Second, []Point{{Time: now.UTC().Truncate(time.Second)}}
+	}
+	for last := t.last(); now.Sub(last.Time) >= t.Step; last = t.last() {
+		if len(t.Points) < maxPoints {
+			t.Points = append(t.Points, Point{Time: last.Time.Add(t.Step), Share: last.Share})
+			continue
+		}
+		for i := range maxPoints / 2 {
+			merged, next := t.Points[2*i], t.Points[2*i+1]
+			merged.add(next.Groups)
+			merged.Share = next.Share
+			t.Points[i] = merged
+		}
+		t.Step, t.Points = 2*t.Step, t.Points[:maxPoints/2]
+	}
+	t.last().add(g.public())
+	t.last().Share = share
+}
+
+func (t *Timeline) last() *Point { return &t.Points[len(t.Points)-1] }
+
+// public returns the counts without those that only nodes exchange.
+func (g Groups) public() Groups {
+	g.Live.Judged, g.Canary.Judged = [signals]Served{}, [signals]Served{}
+	return g
+}

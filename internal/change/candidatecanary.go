@@ -1,0 +1,88 @@
+package change
+
+import (
+	"context"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// TryAgain is [Writer.Try] for the changes of a stored candidate. The canary c replaces a rehearsal, or gives a running
+// canary new settings.
+func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Results, error) {
+	ops, err := Operations(stored)
+	if err != nil {
+		return Results{}, err
+	}
+	var changes []Change
+	for _, op := range ops {
+		one, rec := Change{Key: op.Key, If: op.If}, state.Record{Key: op.Key, Data: op.Data}
+		if op.Only { // listed but unchanged
+			var found bool
+			if err := w.Store.DB().View(func(r *state.Reader) (err error) {
+				rec, found, err = r.Get(op.Key)
+				return err
+			}); err != nil {
+				return Results{}, err
+			}
+			if !found {
+				continue
+			}
+		}
+		if !op.Delete {
+			if one, err = w.RestoreChange(rec, op.If); err != nil {
+				return Results{}, err
+			}
+			one.Increment = op.Increment
+		}
+		changes = append(changes, one)
+	}
+	if c.Follows = stored.ID; stored.Strict {
+		ctx = Strict(ctx)
+	}
+	results, err := w.Try(ctx, c, changes...)
+	if resource.CodeOf(err) == resource.PreconditionFailed {
+		err = changed(err)
+	}
+	return results, err
+}
+
+// CandidateDiff compares the resources that a candidate changes with the stored ones. It omits those that are not visible.
+func CandidateDiff(r *state.Reader, c *candidate.Record, visible func(resource.Key) bool) ([]resource.Revision, error) {
+	ops, err := Operations(c)
+	if err != nil {
+		return nil, err
+	}
+	all := []resource.Revision{}
+	for _, op := range ops {
+		if op.Only || !visible(op.Key) {
+			continue
+		}
+		p, err := planned(r, op)
+		if err == nil && p.Created {
+			p.Differences, err = createdFields(op)
+		}
+		if err != nil {
+			return nil, err
+		}
+		one := describe(op, p.Created)
+		all = append(all, resource.Revision{Kind: one.Kind, Key: one.Key, Action: one.Action, Fields: p.Differences})
+	}
+	return all, nil
+}
+
+func createdFields(op state.Op) ([]resource.Difference, error) {
+	kind := resource.MustKind(op.Key.Kind)
+	created, err := resource.DecodeStored(kind, op.Data)
+	if err != nil {
+		return nil, err
+	}
+	empty := kind.New()
+	empty.SetKey(op.Key)
+	fields, err := resource.Differences(empty, created)
+	for i := range fields {
+		fields[i].Old = nil
+	}
+	return fields, err
+}

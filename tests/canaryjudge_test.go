@@ -1,0 +1,79 @@
+package tests
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+func hasEnded(r *candidate.Report) bool { return r.State != candidate.Running }
+
+// A route is judged by itself, 4xx only on request, and a canary without a baseline by the traffic before it.
+func TestJudgedSignals(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	const flaky = `export const requestHandler = (ctx) => new Response("", { status: ctx.request().url.includes("fail") ? 500 : 200 })`
+	for _, name := range []string{"busy", "quiet", "flaky"} {
+		g.route(name, "", flaky, nil)
+	}
+	send := func(n int, path string) {
+		for i := range n {
+			g.asClient(i, path)
+		}
+	}
+
+	id := g.try("canary=100&maxErrors=20", responder("busy", "", http.StatusOK), responder("quiet", "", http.StatusBadGateway)).ID
+	send(120, "/busy")
+	send(20, "/quiet")
+	g.wantText("the reason", g.awaitReport(id, hasEnded).Reason, "20 of 20 requests have failed with the changes, on route default/quiet")
+
+	writeFile(t, g.Caddy, "guard.yaml", "routes: [{name: busy, paths: [/busy], methods: [GET], modules: [busy], use: [{key-auth: {}}]}]")
+	g.wantText("an empty limit", g.cli("apply", "-f", "guard.yaml", "--canary", "100%", "--max-4xx="), "max4xx must be a percentage")
+	for _, tt := range [][2]string{{"--max-4xx=5%", candidate.Aborted}, {"--max-errors=1%", candidate.Promoted}} {
+		g.cli("apply", "-f", "guard.yaml", "--canary", "100%", "--step", "1s", tt[0])
+		id = g.awaitReport("", func(r *candidate.Report) bool { return !hasEnded(r) }).ID
+		send(20, "/busy")
+		if r := g.awaitReport(id, hasEnded); r.State != tt[1] {
+			t.Errorf("a new guard with %s: %s", tt[0], r.Summary())
+		}
+	}
+
+	background := func() {
+		for range 20 {
+			send(9, "/flaky")
+			send(1, "/flaky?fail")
+		}
+	}
+	background()
+	id = g.try("canary=100&step=1s&minRequests=200", operation{Kind: "module", Put: fields{"name": "flaky", "payload": []byte(flaky + ";")}}).ID
+	background()
+	if r := g.awaitReport(id, hasEnded); r.State != candidate.Promoted {
+		t.Errorf("with as many errors as before: %s", r.Summary())
+	}
+}
+
+// The changes of a rehearsal, secrets included, become a canary without being sent again.
+func TestRehearsalContinues(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	g.route("r", "", `export const requestHandler = () => new Response("old")`, nil)
+	const code = `import { getSecret } from "dgate/secret"; export const requestHandler = async () => new Response(await getSecret("s"))`
+	g.try("rehearse=1h", operation{Kind: "module", Put: fields{"name": "r", "payload": []byte(code)}},
+		operation{Kind: "secret", Put: fields{"name": "s", "data": "planted"}}, operation{Kind: "namespace", Put: fields{"name": "default"}})
+	diff := g.do(harness.Request{URL: g.Admin + "/dgate/candidate/diff"}).Body
+	if g.wantText("the diff", diff, "+import", `{"field":"data"}`); strings.Contains(diff, "planted") {
+		t.Errorf("the diff has the secret: %s", diff)
+	}
+	proceed := func(query string) string {
+		return g.do(harness.Request{Method: http.MethodPost, URL: g.Admin + "/dgate/candidate/canary?" + query}).Body
+	}
+	g.wantText("the start", proceed("canary=50"), `"share":0.5`)
+	g.wantText("the adjustment", proceed("canary=100&max4xx=0"), `"share":1`, `"max4xx":0`)
+	g.wantText("the response", g.asClient(1, "/r"), "planted")
+	g.wantText("history", g.cli("history"), "canary started in default: 50%", "canary adjusted in default: 100%")
+	g.module("r", `export const requestHandler = () => new Response("edited meanwhile")`)
+	g.wantText("an outdated canary", proceed("canary=100"), "the candidate has ended")
+}
