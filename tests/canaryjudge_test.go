@@ -15,7 +15,7 @@ func hasEnded(r *candidate.Report) bool { return r.State != candidate.Running }
 func TestJudgedSignals(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, canarySite)
-	const flaky = `export const requestHandler = (ctx) => new Response("", { status: ctx.request().url.includes("fail") ? 500 : 200 })`
+	const flaky = `export const requestHandler = (ctx) => new Response("", { status: ctx.request().path.includes("fail") ? 500 : 200 })`
 	for _, name := range []string{"busy", "quiet", "flaky"} {
 		g.route(name, "", flaky, nil)
 	}
@@ -44,7 +44,7 @@ func TestJudgedSignals(t *testing.T) {
 	background := func() {
 		for range 20 {
 			send(9, "/flaky")
-			send(1, "/flaky?fail")
+			send(1, "/flaky/fail")
 		}
 	}
 	background()

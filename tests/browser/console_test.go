@@ -67,6 +67,7 @@ func TestConsole(t *testing.T) {
 		{"exposure", c.Site, consoleExposure},
 		{"history", c.Site, consoleHistory},
 		{"candidate", c.Site, consoleCandidate},
+		{"rollout", c.Site, consoleRollout},
 		{"key", c.Site, consoleKey},
 		{"document", c.Site, consoleDocument},
 		{"module", c.Site, consoleModule},

@@ -45,6 +45,11 @@ func consoleAccessibility(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".verdict", "would get a different response")
 	p.see(".notice .warn", "a parameter is written")
 	p.audit("a candidate")
+	p.press("button", "Start canary")
+	p.audit("the canary dialog")
+	p.press("dialog button", "Start canary")
+	p.await(`!!document.querySelector(".charts:not([hidden])")`)
+	p.audit("a canary")
 	p.press("button", "Abort")
 	p.see(".empty", "No active candidate")
 

@@ -50,12 +50,13 @@ func consoleCandidate(t *testing.T, c *harness.Caddy, p page) {
 	p.checked()
 	p.press("button", "Rehearse")
 	p.see(".verdict", "would get a different response")
-	p.see(".facts", "change route default/tried")
+	p.see(".subject", "Rehearsal of route default/tried")
 	if _, err := harness.Get(c.Site + "/also"); err != nil {
 		t.Fatal(err)
 	}
 	p.see(".findings", "/also")
 	p.press("button", "Promote")
+	p.press("dialog button", "Promote")
 	p.see(".empty", "No active candidate")
 	want(t, get(t, c, "route/default/tried"), `"/also"`)
 }

@@ -1,3 +1,4 @@
+import { draftsSettled } from "./candidate/drafts.ts";
 import { isWaiting } from "./forms/references.ts";
 import { type Access, isEverywhere, listed } from "./shared/access.ts";
 import { forgetToken, hasToken } from "./shared/api.ts";
@@ -59,6 +60,7 @@ export function shell(access: Access) {
   );
   document.body.append(h("div", { class: "shell" }, connectionBanner(), side, main));
   addEventListener("hashchange", () => location.hash !== address && show());
+  addEventListener(draftsSettled, listDrafts);
   addEventListener("keydown", key);
   addEventListener("beforeunload", (e) => {
     if ([shown, ...drafts.values()].some((view) => view?.unsaved?.())) e.preventDefault();
@@ -148,13 +150,23 @@ function show() {
   const path = pathOf(address),
     draft = drafts.get(address);
   drafts.delete(address);
-  for (const [hash, view] of drafts) if (!view.unsaved?.() && !isWaiting(hash)) drafts.delete(hash);
   shown = draft ?? open(path);
   fill(main, shown.element);
   draft?.resume?.();
   main.scrollTop = 0;
   document.title = `${shown.title} · DGate`;
   namespaces.refresh();
+  listDrafts();
+  const current = path[0] === "document" ? "collection" : path[0] || "overview";
+  for (const a of nav.querySelectorAll("a")) {
+    if (a.hash === href(current)) a.setAttribute("aria-current", "page");
+    else a.removeAttribute("aria-current");
+  }
+  nav.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+}
+
+function listDrafts() {
+  for (const [hash, view] of drafts) if (!view.unsaved?.() && !isWaiting(hash)) drafts.delete(hash);
   const links = [...drafts].map(([hash, view]) =>
     h("li", {}, h("a", { href: hash, title: "Unsaved draft" }, view.title)),
   );
@@ -164,12 +176,6 @@ function show() {
       ? [h("p", { class: "group" }, "Unsaved"), h("ul", { "aria-label": "Unsaved drafts" }, ...links)]
       : []),
   );
-  const current = path[0] === "document" ? "collection" : path[0] || "overview";
-  for (const a of nav.querySelectorAll("a")) {
-    if (a.hash === href(current)) a.setAttribute("aria-current", "page");
-    else a.removeAttribute("aria-current");
-  }
-  nav.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
 }
 
 function open([name = "overview", ...rest]: string[]): View {

@@ -2,37 +2,45 @@ import { periodText, timeTicks, valueTicks } from "./axes.ts";
 import { type Child, eachFrame, fill, h, svg } from "./dom.ts";
 import type { Period } from "./filter.ts";
 import { type Marker, MarkerLane } from "./markers.ts";
-import type { Counts, TimeSeries } from "./metrics.ts";
+import type { Counts } from "./metrics.ts";
+
+/** Points at equal distances. The step is in nanoseconds. */
+interface Series<P> {
+  from: string;
+  to: string;
+  step: number;
+  points: (P & { time: string })[];
+}
 
 /** One value for each point of a chart. */
-export interface Measure {
+export interface Measure<P = Counts> {
   name: string;
   /** The class that gives it a colour. */
   tone: string;
-  value(point: Counts): number | undefined;
+  value(point: P): number | undefined;
 }
 
-export interface ChartOptions {
+export interface ChartOptions<P = Counts> {
   title: string;
   /** Bars are stacked, with the first measure at the bottom. */
   shape: "bars" | "lines";
-  measures: Measure[];
+  measures: Measure<P>[];
   /** Formats a value for the tooltip, and for the axis. */
   format(value: number): string;
   formatTick(value: number): string;
   /** The least top of the axis. */
   least: number;
-  openPeriod(period: Period): void;
-  openMarkers(markers: Marker[]): void;
+  openPeriod?(period: Period): void;
+  openMarkers?(markers: Marker[]): void;
 }
 
 /** The height of the drawing in its own units. Each point is one unit wide. */
 const height = 1000;
 
 /** TimeChart draws a series with axes, a legend, a tooltip and markers. Pointer and keyboard select a point. */
-export class TimeChart {
+export class TimeChart<P = Counts> {
   readonly element: HTMLElement;
-  private readonly options: ChartOptions;
+  private readonly options: ChartOptions<P>;
   private readonly note = h("span", { class: "muted" });
   private readonly drawing = svg("svg", { preserveAspectRatio: "none", "aria-hidden": true });
   private readonly values = h("div", { class: "axis-y", "aria-hidden": true });
@@ -42,15 +50,16 @@ export class TimeChart {
   private readonly plot: HTMLElement;
   private readonly lane: MarkerLane;
   private readonly resized = new ResizeObserver(eachFrame(() => this.render()));
-  private series: TimeSeries | undefined;
+  private series: Series<P> | undefined;
   private markers: Marker[] = [];
   private selected: Period | undefined;
   /** The point under the pointer or the keyboard's cursor. */
   private at = Infinity;
 
-  constructor(options: ChartOptions) {
+  constructor(options: ChartOptions<P>) {
     this.options = options;
-    this.lane = new MarkerLane(`Changes on the chart ${options.title}`, options.openMarkers, (share, lines) =>
+    const openMarkers = (markers: Marker[]) => options.openMarkers?.(markers);
+    this.lane = new MarkerLane(`Changes on the chart ${options.title}`, openMarkers, (share, lines) =>
       this.showTip(share, lines),
     );
     this.plot = h(
@@ -59,7 +68,7 @@ export class TimeChart {
         class: "plot",
         role: "slider",
         tabindex: 0,
-        "aria-label": `${options.title} over time; Enter shows the failed requests`,
+        "aria-label": `${options.title} over time${options.openPeriod ? "; Enter shows the failed requests" : ""}`,
         "aria-valuemin": 0,
         "aria-valuenow": 0,
         on: {
@@ -85,7 +94,7 @@ export class TimeChart {
   }
 
   /** Draws a series. The markers are sorted newest first, and `note` states the unit. */
-  draw(series: TimeSeries, markers: Marker[], note: string) {
+  draw(series: Series<P>, markers: Marker[], note: string) {
     this.series = series;
     const { from, to } = this.span();
     this.markers = markers.filter((m) => m.time >= from && m.time <= to);
@@ -199,7 +208,7 @@ export class TimeChart {
   private open(i: number) {
     if (!this.series?.points.length) return;
     this.point(i);
-    this.options.openPeriod(this.periodOf(this.at));
+    this.options.openPeriod?.(this.periodOf(this.at));
   }
 
   private press(e: KeyboardEvent) {

@@ -1,13 +1,15 @@
+import { askForCanary } from "../candidate/dialogs.ts";
+import { triedDrafts } from "../candidate/drafts.ts";
 import { showText, withText } from "../forms/bearer.ts";
 import { apply, fieldsOf, type Operation, Preview } from "../forms/change.ts";
 import { Form, mistakeOf } from "../forms/form.ts";
 import { finishCreating } from "../forms/references.ts";
 import { same, written } from "../forms/values.ts";
 import { mayWrite } from "../shared/access.ts";
-import { ApiError, api, exactData, type FieldError, withWarnings } from "../shared/api.ts";
+import { ApiError, api, exactData, type FieldError, request, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
 import { isRounded } from "../shared/json.ts";
-import { tell } from "../shared/notice.ts";
+import { fail, tell } from "../shared/notice.ts";
 import { type Kind, keyOf, labelOf, nameOf, type Resource, title } from "../shared/registry.ts";
 
 /** How long nothing must be typed before the server validates the form, in milliseconds. */
@@ -37,14 +39,16 @@ export class Editor {
   private readonly preview: Preview;
   private readonly problems = h("div", { class: "problems bad", role: "alert" });
   private readonly save: HTMLButtonElement;
-  private readonly rehearse = button("Rehearse", () => void this.attempt("rehearse=60s"));
-  private readonly canary = button("Canary", () => void this.attempt("canary=5%25"));
-  private readonly discard = button("Discard", () => this.edit(this.stored), {
+  private readonly rehearse = button("Rehearse", () => void this.attempt("rehearse=60s").catch(fail));
+  private readonly canary = button("Canary", () => askForCanary((query) => this.attempt(query)));
+  private readonly discard = button("Discard", () => this.replace(this.stored), {
     class: "quiet discard",
     hidden: true,
   });
   /** What the form says without edits; undefined once it was submitted for good. */
   private start: Resource | undefined;
+  /** The last candidate that was made of the form, and what the form said then. */
+  private tried: { id: string; mode: string; typed: Resource } | undefined;
   private timer = 0;
   private asking = new AbortController();
   private closed = false;
@@ -61,8 +65,7 @@ export class Editor {
       class: "primary",
     });
     this.rehearse.title = "Test the change against live requests for a minute, without affecting them";
-    this.canary.title =
-      "Apply the change to 5% of clients until you promote or abort it, or too many requests fail";
+    this.canary.title = "Apply the change to a growing share of clients, and roll it back if more requests fail";
     this.form = new Form(kind, { ...stored, ...draft?.edits }, this.exists, () => this.changed());
     this.form.element.addEventListener("keydown", (e) => this.key(e));
     this.start = this.form.value();
@@ -170,6 +173,7 @@ export class Editor {
       this.preview.show(this.kind, this.form.value(), before, results[0], warnings);
       this.ready(this.allowed && results[0]!.action !== "unchanged");
     } catch (e) {
+      if (e instanceof ApiError && e.status === 412 && (await this.settle())) return;
       if (!signal.aborted) this.report(e);
     }
   }
@@ -211,8 +215,8 @@ export class Editor {
   }
 
   /** Loads the stored version, and applies to it what was typed since the form said `base`. */
-  private async reload(base: Resource, findConflicts = false) {
-    const { kind, stored } = this;
+  private async reload(base: Resource, findConflicts = false, stored = this.stored) {
+    const { kind } = this;
     try {
       const latest = await exactData<Resource>(api(kind.name, ...keyOf(kind, stored))).catch((e: ApiError) =>
         e.status === 404 ? undefined : Promise.reject(e),
@@ -220,31 +224,46 @@ export class Editor {
       if (!latest) {
         tell(`Someone has deleted this ${kind.name}. You can create it again.`);
         const key = Object.fromEntries(kind.keys.map((name) => [name, stored[name]]));
-        return this.edit(key, { edits: this.form.value(), conflicts: [] });
+        return this.replace(key, { edits: this.form.value(), conflicts: [] });
       }
       const edits = this.editsSince(base);
       const conflicts = kind.fields.filter(
         ({ name }) => findConflicts && name in edits && !same(stored[name], latest[name]),
       );
-      this.edit(latest, { edits, conflicts: conflicts.map(labelOf) });
+      this.replace(latest, { edits, conflicts: conflicts.map(labelOf) });
     } catch (e) {
       this.report(e);
     }
   }
 
-  /** Tries the change on live requests. */
-  private async attempt(how: string) {
-    try {
-      const { warnings } = await withWarnings<object>(`candidate?${how}`, {
-        method: "PUT",
-        body: { operations: [this.operation()] },
-      });
-      if (warnings.length) tell("The candidate has started.", warnings);
-      this.start = undefined;
-      location.hash = href("candidate");
-    } catch (e) {
-      this.report(e);
-    }
+  private replace(stored: Resource, draft?: Draft) {
+    this.start = undefined;
+    this.edit(stored, draft);
+  }
+
+  /** Tries the change on live requests, in place of this form's previous rehearsal. The form stays as a draft. */
+  private async attempt(query: string) {
+    const typed = this.form.value(),
+      address = location.hash,
+      body = { operations: [this.operation()] };
+    if (this.tried?.mode === "rehearsal")
+      await request(`candidate?id=${this.tried.id}`, { method: "DELETE" }).catch((e: ApiError) => e.status === 404 || Promise.reject(e));
+    const { id, mode, warnings } = await withWarnings<{ id: string; mode: string }>(`candidate?${query}`, { method: "PUT", body });
+    if (warnings.length) tell("The candidate has started.", warnings);
+    this.tried = { id, mode, typed };
+    const name = `${this.kind.name} ${keyOf(this.kind, { namespace: "default", ...typed }).join("/")}`;
+    triedDrafts.set(address, { address, name, unsaved: () => this.unsaved(), settle: () => this.settle() });
+    location.hash = href("candidate");
+  }
+
+  /** Continues with the stored resource if the tried change has been promoted, and reports whether it has. */
+  private async settle(): Promise<boolean> {
+    const typed = this.tried?.typed;
+    if (!typed) return false;
+    const plan = await apply([{ kind: this.kind.name, put: typed }], true).catch(() => undefined); // the draft stays
+    if (plan?.results[0]?.action !== "unchanged") return false;
+    if (this.start) await this.reload(typed, false, { namespace: "default", ...typed });
+    return true;
   }
 
   private async store() {

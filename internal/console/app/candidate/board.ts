@@ -1,0 +1,123 @@
+import { differences, type Result } from "../forms/difference.ts";
+import { mayWrite } from "../shared/access.ts";
+import { data, exactData, withWarnings } from "../shared/api.ts";
+import { button, type Child, fill, h } from "../shared/dom.ts";
+import { count } from "../shared/format.ts";
+import { fail, tell } from "../shared/notice.ts";
+import { title } from "../shared/registry.ts";
+import { GroupCharts } from "./charts.ts";
+import { askForCanary, confirmPromotion } from "./dialogs.ts";
+import { openDrafts } from "./drafts.ts";
+import { isActive, type Report, type Tone, verdictOf } from "./report.ts";
+import { resourceName, results, section, stages } from "./results.ts";
+
+/** The diff shows at most this many resources. */
+const maxShown = 200;
+
+/** Like `fill`, but leaves equal content alone, so that a poll does not interrupt a click or a selection. */
+export function update(element: HTMLElement, ...children: Child[]) {
+  const next = element.cloneNode() as HTMLElement;
+  fill(next, ...children);
+  if (next.isEqualNode(element)) return;
+  const focused = element.contains(document.activeElement) && document.activeElement!.textContent;
+  fill(element, ...next.childNodes);
+  [...element.querySelectorAll<HTMLElement>("a, button")].find((e) => e.textContent === focused)?.focus();
+}
+
+/** Board shows one candidate, and the actions that continue or end it. */
+export class Board {
+  readonly element: HTMLElement;
+  private readonly verdict = h("div");
+  private readonly actions = h("div", { class: "filters" });
+  private readonly progress = h("div", { class: "rollout" });
+  private readonly summary = h("section", {}, this.verdict, this.actions, this.progress);
+  private readonly charts = new GroupCharts();
+  private readonly results = h("div", { class: "candidate-cards" });
+  private readonly diff = h("div", { class: "diff" }, h("p", { class: "muted" }, "Loading …"));
+  private readonly refresh: () => void;
+  private report: Report;
+  private diffRequested = false;
+
+  constructor(report: Report, refresh: () => void) {
+    [this.report, this.refresh] = [report, refresh];
+    const columns = h("div", { class: "candidate-columns" }, this.results, section("Diff", this.diff));
+    this.element = h("div", { class: "candidate-cards" }, this.summary, this.charts.element, columns);
+  }
+
+  draw(r: Report) {
+    this.report = r;
+    const { tone, label, text, detail } = verdictOf(r);
+    const subject = r.changes.length === 1 ? resourceName(r.changes[0]!) : count(r.changes.length, "resource");
+    this.summary.className = `card candidate-summary is-${tone}`;
+    update(
+      this.verdict,
+      h("p", { class: "subject" }, h("span", { class: `badge ${tone}` }, label), `${title(r.mode)} of ${subject}`),
+      h("h2", { class: "verdict" }, text),
+      detail && h("p", {}, title(detail)),
+    );
+    update(this.actions, ...(mayWrite(r.namespace ?? "*") ? this.buttons(tone) : []));
+    update(this.progress, stages(r), r.waiting && h("p", { class: "note" }, title(r.waiting)));
+    update(this.results, ...results(r));
+    this.charts.draw(r);
+    if (!this.diffRequested) void this.loadDiff();
+  }
+
+  close() {
+    this.charts.close();
+  }
+
+  /** The primary button is the safe next step, if there is one. */
+  private buttons(tone: Tone): Child[] {
+    const r = this.report,
+      active = isActive(r);
+    const draft = openDrafts().find(({ name }) => r.changes.some((c) => resourceName(c) === name));
+    const edit = draft && h("a", { class: active ? "button" : "button primary", href: draft.address }, "Continue editing");
+    const end = (text: string) => () => void this.send("DELETE", "candidate", text).catch(fail);
+    if (!active) return [edit, button("Dismiss", end("The candidate was dismissed."))];
+    const rehearsal = r.mode === "rehearsal";
+    const start = (query: string) =>
+      this.send("POST", "candidate/canary", rehearsal ? "The canary has started." : "The canary was adjusted.", query);
+    return [
+      edit,
+      button("Abort", end("The candidate was aborted."), { class: tone === "bad" && "primary" }),
+      button(rehearsal ? "Start canary …" : "Adjust …", () => askForCanary(start, this.report), {
+        class: rehearsal && tone !== "bad" && tone !== "muted" && "primary",
+      }),
+      button(tone === "good" ? "Promote" : "Promote …", () => void this.promote(tone).catch(fail), {
+        class: !rehearsal && !r.schedule && tone === "good" && "primary",
+      }),
+    ];
+  }
+
+  private async promote(shown: Tone) {
+    const verdict = verdictOf(await data<Report>(`candidate?id=${this.report.id}`)); // it may have changed since the last poll
+    const promote = () => this.send("POST", "candidate/promote", "The candidate was promoted. It is live.");
+    if (shown === "good" && verdict.tone === "good") await promote();
+    else confirmPromotion(verdict, promote);
+  }
+
+  private async send(method: string, path: string, success: string, query = "") {
+    const { warnings } = await withWarnings<object>(`${path}?id=${this.report.id}${query && "&"}${query}`, { method });
+    tell(success, warnings);
+    this.refresh();
+  }
+
+  private async loadDiff() {
+    this.diffRequested = true;
+    try {
+      const shown = (await exactData<Result[]>(`candidate/diff?id=${this.report.id}`)).slice(0, maxShown),
+        more = this.report.changes.length - shown.length;
+      fill(
+        this.diff,
+        ...shown.flatMap((c) => [
+          h("h3", {}, title(resourceName(c)), h("span", { class: "tag" }, c.action)),
+          c.fields && differences(c),
+        ]),
+        more > 0 && h("p", { class: "muted" }, `… and ${count(more, "more change")}`),
+      );
+    } catch (e) {
+      fill(this.diff, h("p", { class: "bad" }, (e as Error).message));
+      this.diffRequested = false;
+    }
+  }
+}

@@ -1,0 +1,83 @@
+import { button, type Child, fill, h } from "../shared/dom.ts";
+import { duration } from "../shared/format.ts";
+import { title } from "../shared/registry.ts";
+import { points, type Report, type Verdict, verdictOf } from "./report.ts";
+
+/** Opens a dialog, which stays open and shows the error if `run` fails. */
+function ask(heading: string, action: string, tone: string, run: () => Promise<unknown>, ...body: Child[]) {
+  const problem = h("p", { class: "bad", role: "alert" }),
+    yes = h("button", { class: tone }, action);
+  const submit = (e: Event) => {
+    e.preventDefault();
+    yes.disabled = true;
+    void run()
+      .then(
+        () => dialog.close(),
+        (error: Error) => fill(problem, error.message),
+      )
+      .finally(() => (yes.disabled = false));
+  };
+  const actions = h("div", { class: "actions" }, button("Cancel", () => dialog.close()), yes);
+  const dialog: HTMLDialogElement = h(
+    "dialog",
+    { class: "ask", "aria-label": heading, on: { close: () => dialog.remove() } },
+    h("form", { on: { submit } }, h("h2", {}, heading), ...body, problem, actions),
+  );
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+function evidence({ tone, text, detail }: Verdict): HTMLElement {
+  return h("div", { class: `evidence is-${tone}` }, h("b", {}, text), detail && h("div", {}, title(detail)));
+}
+
+export function confirmPromotion(verdict: Verdict, promote: () => Promise<unknown>) {
+  const harmful = verdict.tone === "bad";
+  ask(
+    harmful ? "Promote a harmful change?" : "Promote this change?",
+    harmful ? "Promote anyway" : "Promote",
+    harmful ? "danger" : "primary",
+    promote,
+    evidence(verdict),
+    h("p", {}, "All clients get the change at once, and it is not rolled back automatically."),
+  );
+}
+
+/** Asks for the settings of a canary, and passes them to `start` as a query. `from` is the candidate that it continues. */
+export function askForCanary(start: (query: string) => Promise<unknown>, from?: Report) {
+  const running = from?.mode === "canary" ? from : undefined,
+    share = running?.share ?? 0;
+  const shares = running ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
+  const inputs: HTMLInputElement[] = [];
+  const field = (name: string, label: string, value: string | number, help: string) => {
+    const id = `canary-${name}`,
+      input = h("input", { id, name, value, required: name === "canary", autocomplete: "off", "aria-describedby": `${id}-help` });
+    inputs.push(input);
+    return h("div", {}, h("label", { for: id }, label), input, h("div", { id: `${id}-help`, class: "note" }, help));
+  };
+  const step = running ? running.schedule && duration(running.schedule.step) : "5m";
+  const fields = h(
+    "div",
+    { class: "canary-fields" },
+    field("canary", "Steps, in % of clients", shares.map(points).join(", "), "In ascending order. The change is promoted after the last one."),
+    field("step", "Duration of each step", step ?? "", "Empty: stay at one share until you promote."),
+    field("minRequests", "Minimum requests", running?.schedule?.minRequests ?? 20, "Before the automatic promotion."),
+    field("maxErrors", "Allowed rise of errors", running ? points(running.maxErrors ?? 0) : 1, "In percentage points. More aborts the canary."),
+    field("max4xx", "Allowed rise of 4xx", running?.max4xx === undefined ? "" : points(running.max4xx), "Empty: no limit, as for a new guard."),
+  );
+  const query = () => {
+    const given = new URLSearchParams(inputs.map((i) => [i.name, i.value.trim().replace(/\s+%/g, "%")]).filter(([, value]) => value));
+    if (!given.has("step")) given.delete("minRequests");
+    return given.toString();
+  };
+  const verdict = from && verdictOf(from),
+    harmful = verdict?.tone === "bad";
+  ask(
+    running ? "Adjust the canary" : "Start a canary",
+    running ? "Apply" : "Start canary",
+    harmful ? "danger" : "primary",
+    () => start(query()),
+    harmful && evidence(verdict),
+    fields,
+  );
+}

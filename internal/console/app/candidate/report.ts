@@ -1,0 +1,176 @@
+import { count, percent } from "../shared/format.ts";
+
+/** The affected requests of a canary or its baseline. `rejected` got a 4xx status. */
+export interface Group {
+  requests: number;
+  failures: number;
+  rejected?: number;
+}
+
+export interface Groups {
+  live: Group;
+  canary: Group;
+}
+
+export interface Finding {
+  text: string;
+  count: number;
+  impact?: "response" | "upstream";
+  status?: number;
+  newStatus?: number;
+  error?: string;
+  examples: { method: string; url: string; detail?: string }[];
+}
+
+export interface Change {
+  kind: string;
+  key: Record<string, string>;
+  action: string;
+}
+
+export type Point = Groups & { time: string; share: number };
+
+/** The report of a rehearsal or a canary. Durations are in nanoseconds, and shares from 0 to 1. */
+export interface Report extends Groups {
+  id: string;
+  namespace?: string;
+  mode: "rehearsal" | "canary";
+  state: "running" | "over" | "aborted" | "broken";
+  reason?: string;
+  author?: string;
+  began: string;
+  ends?: string;
+  changes: Change[];
+  missing: string[];
+
+  share?: number;
+  maxErrors?: number;
+  max4xx?: number;
+  schedule?: { shares: number[]; step: number; due: string; minRequests: number };
+  waiting?: string;
+  doubt?: string;
+  rejected?: { live: number; canary: number };
+  routes?: (Groups & { namespace: string; name: string })[];
+  timeline?: { step: number; points: Point[] };
+
+  verdict?: "unchanged" | "changed" | "inconclusive";
+  reasons?: string[];
+  untested?: Change[];
+  decided: number;
+  changed: number;
+  changedUpstream?: number;
+  skipped: number;
+  undecided: Record<string, number>;
+  findings: Finding[];
+}
+
+export type Tone = "bad" | "warn" | "info" | "good" | "muted";
+
+/** What matters most about a candidate. Only one whose tone is `good` is promoted without a question. */
+export interface Verdict {
+  tone: Tone;
+  label: string;
+  text: string;
+  detail?: string | undefined;
+}
+
+/** The classes of findings, the most severe first. */
+export const severities = [
+  { tone: "bad", label: "Would fail", effect: "would fail" },
+  { tone: "bad", label: "Would be rejected", effect: "would be rejected" },
+  { tone: "warn", label: "Different response", effect: "would get a different response or write different data" },
+  { tone: "info", label: "Upstream request or setting", effect: "would differ only in the upstream request or a setting" },
+] as const;
+const [fails, rejected, response, upstream] = severities;
+
+export function severityOf({ status = 0, newStatus = 0, error, impact }: Finding) {
+  if (status < 500 && (newStatus >= 500 || error)) return fails;
+  if (status < 400 && newStatus >= 400) return rejected;
+  return impact === "upstream" ? upstream : response;
+}
+
+export function isActive(r: Report): boolean {
+  return r.state === "running" || r.state === "over";
+}
+
+/** A share as a number of percent, without rounding errors. */
+export function points(share: number): number {
+  return Number((share * 100).toPrecision(12));
+}
+
+export function totals(r: Report): Groups {
+  return {
+    live: { ...r.live, rejected: r.rejected?.live ?? 0 },
+    canary: { ...r.canary, rejected: r.rejected?.canary ?? 0 },
+  };
+}
+
+export type Signal = "failures" | "rejected";
+
+export function rate(group: Group, signal: Signal): number {
+  return (group[signal] ?? 0) / Math.max(1, group.requests);
+}
+
+/** Whether a rate of the canary is above its limit. Without a limit for 4xx, a rise of 5 points is worth a warning. */
+export function exceeds(r: Report, { live, canary }: Groups, signal: Signal): boolean {
+  const limit = signal === "failures" ? (r.maxErrors ?? 0) : (r.max4xx ?? 0.05);
+  return rate(canary, signal) > rate(live, signal) + limit;
+}
+
+export function verdictOf(r: Report): Verdict {
+  if (r.state === "aborted")
+    return { tone: "bad", label: "Aborted", text: `The ${r.mode} was aborted`, detail: r.reason };
+  if (r.state === "broken")
+    return { tone: "warn", label: "Out of date", text: `The ${r.mode} is out of date`, detail: r.reason };
+  return r.mode === "canary" ? canaryVerdict(r) : rehearsalVerdict(r);
+}
+
+function rehearsalVerdict(r: Report): Verdict {
+  const of = (n: number) => `${n.toLocaleString("en")} of ${count(r.decided, "request")}`;
+  const detail = r.reasons?.join("; ");
+  for (const severity of severities) {
+    const found = r.findings.filter((f) => severityOf(f) === severity);
+    let n = found.reduce((sum, f) => sum + f.count, 0);
+    if (severity === response) n = r.changed - (r.changedUpstream ?? 0); // the list of findings is limited
+    if (severity === upstream) n = r.changed;
+    if (!n) continue;
+    const label = { bad: "Harmful", warn: "Changed", info: "Changed upstream" }[severity.tone];
+    return { tone: severity.tone, label, text: `${of(n)} ${severity.effect}`, detail: detail ?? found[0]?.text };
+  }
+  const text = `${of(0)} would get a different response`;
+  if (r.verdict === "unchanged") return { tone: "good", label: "Unchanged", text };
+  return r.state === "running"
+    ? { tone: "muted", label: "Rehearsing", text, detail }
+    : { tone: "warn", label: "Inconclusive", text, detail };
+}
+
+function canaryVerdict(r: Report): Verdict {
+  const all = totals(r),
+    { live, canary } = all;
+  if (!canary.requests) {
+    const detail = "Clients are assigned by IP address, so a small share may have none";
+    return { tone: "muted", label: "Waiting", text: "No canary requests yet", detail };
+  }
+  const compare = (signal: Signal, verb: string) =>
+    `${percent(canary[signal] ?? 0, canary.requests)} of ${count(canary.requests, "request")} ${verb} with the changes` +
+    (live.requests ? `, ${percent(live[signal] ?? 0, live.requests)} without them` : "");
+  const text = compare("failures", "failed"),
+    routes = r.routes ?? [];
+  const failing = [all, ...routes].some((g) => exceeds(r, g, "failures")),
+    detail = r.doubt && `${r.doubt}. That is not enough evidence for an abort yet`;
+  if (!exceeds(r, all, "failures") && [all, ...routes].some((g) => exceeds(r, g, "rejected")))
+    return {
+      tone: "warn",
+      label: "More 4xx",
+      text: compare("rejected", "got a 4xx status"),
+      detail: detail ?? (r.max4xx === undefined ? "This canary has no limit for 4xx responses" : undefined),
+    };
+  if (failing || r.doubt) {
+    const tone = [all, ...routes].some((g) => rate(g.canary, "failures") > rate(g.live, "failures") + 0.05) ? "bad" : "warn";
+    return { tone, label: "More errors", text, detail };
+  }
+  if (rate(canary, "failures") > 0.5) return { tone: "warn", label: "Most requests fail", text };
+  if (r.missing.length) return { tone: "warn", label: "Incomplete", text, detail: "Some nodes have not reported" };
+  if (canary.requests < (r.schedule?.minRequests ?? 20)) return { tone: "muted", label: "Too few requests", text };
+  return { tone: "good", label: "Within limits", text };
+}
