@@ -158,17 +158,15 @@ function canaryVerdict(r: Report): Verdict {
     routes = r.routes ?? [];
   const failing = [all, ...routes].some((g) => exceeds(r, g, "failures")),
     detail = r.doubt && `${r.doubt}. That is not enough evidence for an abort yet`;
-  if (!exceeds(r, all, "failures") && [all, ...routes].some((g) => exceeds(r, g, "rejected")))
+  const severe = failing && [all, ...routes].some((g) => rate(g.canary, "failures") > rate(g.live, "failures") + 0.05);
+  if (!severe && [all, ...routes].some((g) => exceeds(r, g, "rejected")))
     return {
       tone: "warn",
       label: "More 4xx",
       text: compare("rejected", "got a 4xx status"),
       detail: detail ?? (r.max4xx === undefined ? "This canary has no limit for 4xx responses" : undefined),
     };
-  if (failing || r.doubt) {
-    const tone = [all, ...routes].some((g) => rate(g.canary, "failures") > rate(g.live, "failures") + 0.05) ? "bad" : "warn";
-    return { tone, label: "More errors", text, detail };
-  }
+  if (failing || r.doubt) return { tone: severe ? "bad" : "warn", label: "More errors", text, detail };
   if (rate(canary, "failures") > 0.5) return { tone: "warn", label: "Most requests fail", text };
   if (r.missing.length) return { tone: "warn", label: "Incomplete", text, detail: "Some nodes have not reported" };
   if (canary.requests < (r.schedule?.minRequests ?? 20)) return { tone: "muted", label: "Too few requests", text };
