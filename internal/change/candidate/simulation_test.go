@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
-var rollouts = flag.Int("rollouts", 12, "harmless and harmful `rollouts` for each row of TestRolloutsAtScale; a quarter of them at 1,000 requests a second")
+var rollouts = flag.Int("rollouts", 12, "harmless and harmful `rollouts` for each row of TestRolloutsAtScale")
 
 // run drives the tallies of some nodes and a judge in virtual time, as a node's pilot does.
 type run struct {
@@ -140,7 +140,7 @@ func TestRolloutsAtScale(t *testing.T) {
 			background float64
 		}{{"independent", 0}, {"independent", 0.02}, {"independent", 0.1}, {"bursts", 0.02}, {"bursts", 0.1}, {"client", 0.02}, {"client", 0.1}} {
 			random, n := seedtest.Rand(uint64(i), uint64(k)), *rollouts
-			if s.pattern = row.pattern; s.rate == 1000 {
+			if s.pattern = row.pattern; s.rate == 1000 && n < 100 { // these take the longest
 				n = max(1, n/4)
 			}
 			t.Run(fmt.Sprint(s.rate, "-", row.pattern, "-", row.background), func(t *testing.T) {
