@@ -136,7 +136,7 @@ func (u upload) convert() (found converted, err error) {
 	case len(found.objects) > state.MaxOps:
 		return found, resource.Errorf(resource.TooLarge, "%s has more than %d resources%s", u.Name, state.MaxOps, uploadHint)
 	case found.format != "resources": // uploads of one name are not versions of one file
-		owner := reimport.New(found.format, "upload/"+found.objects[len(found.objects)-1].Key().Name, nil, nil)
+		owner := reimport.New(found.format, "upload", nil, found.objects)
 		for _, obj := range found.objects {
 			owner.Mark(obj)
 		}

@@ -60,7 +60,10 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if err := target.identify(cmd.Context(), reimport.OpenAPI, file, withRoutes(found.Services(), found)); err != nil {
 		return err
 	}
-	routes, follows := reimport.All[*resource.Route](target.stored), func(key resource.Key) bool { return im.prune && target.Owns(key) }
+	routes, follows := reimport.All[*resource.Route](target.stored), func(key resource.Key) bool {
+		service, ok := target.Stored(key).(*resource.Service)
+		return im.prune && target.Owns(key) && (!ok || !found.Edited(service))
+	}
 	again := found.Merge(routes, follows)
 	for _, key := range found.Kept {
 		target.Disown(key)
@@ -75,6 +78,9 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if target.namespace.DenyByDefault {
 		found.DenyByDefault(func(name string) bool {
 			service, _ := target.Stored(resource.Key{Kind: "service", Namespace: target.namespace.Name, Name: name}).(resource.PolicyHolder)
+			if i := slices.IndexFunc(services, func(s *resource.Service) bool { return s.Name == name }); i >= 0 {
+				service = services[i]
+			}
 			return openapi.HasGuard(target.namespace) || openapi.HasGuard(service)
 		})
 	}
@@ -100,8 +106,17 @@ func (im *importer) suggestPreflight() {
 
 // mergeServices returns the services to store. One that the import has not made stays as it is.
 func (im *importer) mergeServices(target *importTarget, found *openapi.Found, again bool) (services []*resource.Service, _ error) {
+	// A new server or title must not lead around the steps that the user has put on the API's service.
+	guarded := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
+		return len(s.Steps()) == 0 || s.Name != found.Service.Name && !target.Owns(s.Key())
+	})
 	for _, service := range found.Services() {
 		old, exists := target.Stored(service.Key()).(*resource.Service)
+		if !exists && len(guarded) > 0 {
+			service.Use = guarded[0].Use
+			found.Warnings = append(found.Warnings, openapi.Warning{Place: "servers", Problem: fmt.Sprintf(
+				"needs the new service %s, which gets the steps of %s", service.Name, guarded[0].Name)})
+		}
 		switch {
 		case !exists && service.URLs == nil:
 			return nil, im.missingService(service)

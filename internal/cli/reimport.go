@@ -55,26 +55,35 @@ func readTarget(ctx context.Context, client *adminclient.Client, name string, ki
 	return t, nil
 }
 
-// identify finds the resources of earlier imports. The source of an import is its first argument with that one's directory.
+// identify finds the resources of earlier imports. The source of an import is its first argument.
 func (t *importTarget) identify(ctx context.Context, format, file string, imported []resource.Object) error {
 	path, err := filepath.Abs(file)
 	if err != nil {
 		return err
 	}
-	source := filepath.Base(filepath.Dir(path)) + "/" + filepath.Base(path)
-	if piped := file == "-" || source == "dev/stdin" || filepath.Dir(source) == "fd"; piped && len(imported) > 0 {
-		source = "stdin/" + imported[len(imported)-1].Key().Name // a pipe can carry any file
+	if file == "-" || path == "/dev/stdin" || filepath.Base(filepath.Dir(path)) == "fd" {
+		path = "stdin"
 	}
-	t.Import = reimport.New(format, source, t.stored, imported)
-	return t.Adopt(imported, func() (all []resource.Transaction, _ error) {
+	t.Import = reimport.New(format, path, t.stored, imported)
+	return t.Adopt(imported, func() (map[int64]bool, error) {
+		var all []resource.Transaction
+		imports := map[int64]bool{}
 		data, err := t.client.Data(ctx, adminclient.Get(url.Values{"namespace": {t.namespace.Name}, "limit": {"1000"}}, "history"))
 		if resource.CodeOf(err) == resource.NotFound { // the first release has none
-			return nil, nil
+			return imports, nil
 		}
 		if err := cmp.Or(err, json.Unmarshal(data, &all)); err != nil {
 			return nil, fmt.Errorf("read the history: %w", err)
 		}
-		return slices.DeleteFunc(all, func(t resource.Transaction) bool { return t.Source != adminclient.FromCommand }), nil
+		for _, tx := range all {
+			switch command := tx.Source == adminclient.FromCommand; {
+			case tx.Reverts != 0 || tx.Canary != nil || !command && tx.Source != "console":
+				imports[tx.Time.UnixNano()] = false
+			case command && len(tx.Changes) > 1: // no other command changes several resources
+				imports[tx.Time.UnixNano()] = true
+			}
+		}
+		return imports, nil
 	})
 }
 

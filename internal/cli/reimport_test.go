@@ -77,9 +77,51 @@ func TestImportAdopts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		sh.must(t, "route create mine paths=/mine* service=shop", "import FILES/kong.yml")
-		sh.prints(t, "import FILES/kong.yml --prune", 0, want, "!- route default/mine")
+		sh.must(t, "route create a-2 paths=/mine* service=shop", "consumer create ada", "key create ada-2 consumer=ada")
+		sh.prints(t, "import FILES/kong.yml", 0, "key default/ada-2 stays, because its origin is unknown", "!revoked")
+		sh.prints(t, "import FILES/kong.yml --prune", 0, want, "!- route default/a-2", "!- key")
 	}
+}
+
+func apiFile(title, server, paths string) string {
+	return `{openapi: 3.0.3, info: {title: ` + title + `}, servers: [{url: "` + server + `"}], paths: {` + paths + `}}`
+}
+
+// Imports stay apart although they have a file name, a route, a consumer or operation IDs in common.
+func TestImportKeepsOtherImports(t *testing.T) {
+	const consumers = `_format_version: "3.0", consumers: [{username: guest}, {username: NAME, keyauth_credentials: [{key: NAME}]}]`
+	sh := newShell(t, nil)
+	for _, c := range []struct{ namespace, file, text string }{
+		{"path", "NAME/config/kong.yml", `{` + consumers + `, services: [{name: NAME, host: a, routes: [{paths: [/NAME]}]}]}`},
+		{"route", "NAME.yml", `{` + consumers + `, routes: [{name: health, paths: [/health]}, {name: NAME, paths: [/NAME]}]}`},
+		{"consumer", "NAME.yml", `{` + consumers + `}`},
+		{"version", "NAME.yml", apiFile("Shop", "http://a/NAME", "/a: {get: {operationId: a}}")},
+		{"api", "NAME/docs/openapi.yml", apiFile("NAME", "http://NAME", "/NAME: {get: {}}")},
+	} {
+		for _, name := range []string{"one", "two", "one"} {
+			file := strings.ReplaceAll(c.file, "NAME", name)
+			sh.save(t, file, strings.ReplaceAll(c.text, "NAME", name))
+			sh.prints(t, "import --prune FILES/"+file+" -n "+c.namespace, 0, "!- route", "!- key")
+		}
+	}
+}
+
+func TestImportKeepsServiceGuard(t *testing.T) {
+	sh := newShell(t, map[string]string{"api.yml": apiFile("Old", "http://a", "/a: {get: {}}")})
+	sh.must(t, "import FILES/api.yml", `service set Old use:=[{"key-auth":{}}]`)
+	sh.save(t, "api.yml", apiFile("New", "http://a", `/a: {get: {}}, /b: {get: {}, servers: [{url: "http://b"}]}`))
+	sh.prints(t, "import FILES/api.yml --prune", 0, "0 to delete", "!no longer requires")
+	sh.prints(t, "service get New-b", 0, "key-auth")
+}
+
+// With the old password as well as the new one, the route would admit nobody.
+func TestImportOwnRouteFollowsConsumers(t *testing.T) {
+	const file = `{_format_version: "3.0", services: [{name: shop, host: a, plugins: [{name: basic-auth}], routes: [{paths: [/a]}]}],
+  consumers: [{username: ada, custom_id: old, basicauth_credentials: [{username: ada, password: old}]}]}`
+	sh := newShell(t, map[string]string{"kong.yml": file})
+	sh.must(t, "import FILES/kong.yml", "route create mine paths=/mine service=shop")
+	sh.save(t, "kong.yml", strings.ReplaceAll(file, "old", "new"))
+	sh.prints(t, "import FILES/kong.yml", 0, "~ service default/shop", "!default/mine")
 }
 
 func TestImportKongDirectory(t *testing.T) {

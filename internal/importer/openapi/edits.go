@@ -56,6 +56,11 @@ func (f *Found) MergeService(old, imported *resource.Service, follows bool) *res
 	return &merged
 }
 
+// Edited reports whether a service has steps or URLs from the user, which its routes would lose with another service.
+func (f *Found) Edited(service *resource.Service) bool {
+	return len(service.Steps()) > 0 || recordedDigest(service.Tags) != digestOf(service.URLs) && !slices.Equal(service.URLs, f.Service.URLs)
+}
+
 var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 
 func isGuard(s step) bool {

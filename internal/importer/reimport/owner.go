@@ -3,12 +3,14 @@
 package reimport
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -31,33 +33,79 @@ type Import struct {
 	stored       []resource.Object
 	byKey        map[resource.Key]resource.Object
 	owned        map[resource.Key]bool
+	shared       map[resource.Key]bool // the stored resources that the files also have
+	doubtful     map[resource.Key]bool // those that Adopt cannot attribute
 }
 
 // New finds the stored resources of an import, which are valid and in the order of [Kinds]. They are those with the same
-// source, and those of each import with which it shares a route, so that files can be moved and combined.
+// source, and those of each import that the files mostly repeat, so that files can be moved and combined. The source is
+// an absolute path, or a word for a channel that can carry any file.
 func New(format, source string, stored, imported []resource.Object) *Import {
-	source = notInNames.ReplaceAllString(source, "-")
-	im := &Import{format: format, name: format + ":" + source[max(len(source)-100, 0):], stored: stored, byKey: index(stored), owned: map[resource.Key]bool{}}
-	names, claimed, routed := map[string]bool{im.name: true}, claims(imported), map[string]bool{}
-	byKey := index(imported)
-	for _, obj := range stored {
-		owner, shared := ownerOf(obj), false
-		switch old := obj.(type) {
-		case *resource.Route:
-			same := func(r *resource.Route) bool { return r != nil && r.Service == old.Service }
-			named, _ := byKey[old.Key()].(*resource.Route)
-			routed[owner], shared = true, same(named) || same(claimed[old.Claims()[0].Token])
-		case *resource.Consumer:
-			shared = len(claimed) == 0 && !routed[owner] && byKey[old.Key()] != nil
+	label, identity := source, []byte(source)
+	if filepath.IsAbs(source) {
+		label = notInNames.ReplaceAllString(filepath.Base(filepath.Dir(source))+"/"+filepath.Base(source), "-")
+	} else {
+		for _, obj := range imported {
+			identity = fmt.Appendln(identity, obj.Key())
 		}
-		if shared && strings.HasPrefix(owner, format+":") {
-			im.name, names[owner] = owner, true
+		for _, route := range All[*resource.Route](imported) {
+			identity = fmt.Appendln(identity, route.Hosts, route.Paths)
+		}
+	}
+	label = format + ":" + label[max(len(label)-90, 0):] + ":"
+	im := &Import{
+		format: format, name: fmt.Sprintf("%s%.4x", label, sha256.Sum256(identity)), stored: stored, byKey: index(stored),
+		owned: map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
+	}
+	im.findShared(imported)
+	names := map[string]bool{im.name: true}
+	for owner, made := range groupBy(stored, ownerOf) {
+		shared, all := im.overlap(made)
+		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(owner, label) // another checkout, or another project
+		if strings.HasPrefix(owner, format+":") && (2*shared > all || sameLabel && shared > 0 && 2*shared >= min(all, len(imported))) {
+			names[owner] = true
 		}
 	}
 	for _, obj := range stored {
-		im.owned[obj.Key()] = names[ownerOf(obj)]
+		if owner := ownerOf(obj); names[owner] {
+			im.name, im.owned[obj.Key()] = owner, true
+		}
 	}
 	return im
+}
+
+func (im *Import) findShared(imported []resource.Object) {
+	named, claimed, hashes := index(imported), claims(imported), groupBy(All[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash })
+	im.shared = map[resource.Key]bool{}
+	for _, obj := range im.stored {
+		shared := named[obj.Key()] != nil
+		switch old := obj.(type) {
+		case *resource.Route: // versions of an API have the same operation IDs
+			shared = (shared && im.format == Kong || claimed[old.Claims()[0].Token] != nil) && (old.Service == "" || named[serviceOf(old)] != nil)
+		case *resource.APIKey:
+			shared = hashes[old.Hash] != nil
+		}
+		im.shared[obj.Key()] = shared
+	}
+}
+
+// overlap counts the resources of an earlier import that the files also have, and all of them. Common consumers alone do
+// not count if it has routes.
+func (im *Import) overlap(made []resource.Object) (shared, all int) {
+	related := All[*resource.Route](made) == nil
+	for _, obj := range made {
+		route, isRoute := obj.(*resource.Route)
+		if im.shared[obj.Key()] {
+			shared, related = shared+1, related || isRoute || obj.Key().Kind == "service"
+		} else if isRoute && route.When != "" && slices.Equal(route.Methods, []string{"OPTIONS"}) {
+			continue // routes for preflights are added later
+		}
+		all++
+	}
+	if !related {
+		return 0, all
+	}
+	return shared, all
 }
 
 // Owns reports whether the import has made a stored resource.
@@ -77,80 +125,6 @@ func (im *Import) Others() (sources []string) {
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(sources)))
-}
-
-var (
-	numbered = regexp.MustCompile(`-\d+$`)
-	// kongStep matches steps that the conversion of a Kong file writes.
-	kongStep = regexp.MustCompile(`"caddy":"(request_header X-Forwarded-Prefix /|request_header -X-Consumer-\*|error \\"not converted from )`)
-)
-
-// Adopt adds the resources of an import by a release that did not mark them. history returns the namespace's
-// transactions from commands other than apply.
-func (im *Import) Adopt(imported []resource.Object, history func() ([]resource.Transaction, error)) error {
-	named, services := map[resource.Key]bool{}, map[string]bool{} // the unmarked resources that the files have
-	for _, obj := range imported {
-		if old := im.byKey[obj.Key()]; old != nil && ownerOf(old) == "" {
-			named[obj.Key()] = true
-		}
-		if route, ok := obj.(*resource.Route); ok {
-			services[route.Service] = true
-		}
-	}
-	if len(named) == 0 {
-		return nil
-	}
-	transactions, err := history()
-	created, versions := im.createdWith(named, transactions)
-	for _, obj := range im.stored {
-		key := obj.Key()
-		made := created[key] || versions[obj.Metadata().Version]
-		first := resource.Key{Kind: key.Kind, Namespace: key.Namespace, Name: numbered.ReplaceAllString(key.Name, "")}
-		switch old := obj.(type) {
-		case *resource.Route:
-			if im.format == OpenAPI {
-				made = (made || named[key]) && services[old.Service]
-			} else if named[resource.Key{Kind: "service", Namespace: key.Namespace, Name: old.Service}] {
-				made = made || named[first] || kongStep.Match(old.Use)
-			}
-		case *resource.APIKey:
-			first.Kind = "consumer"
-			made = im.format == Kong && (made || first.Name == old.Consumer && named[first])
-		default:
-			made = made && (im.format == Kong || named[key])
-		}
-		im.owned[key] = im.owned[key] || made && ownerOf(obj) == ""
-	}
-	return err
-}
-
-// createdWith returns what the imports of some routes and services have created, and the indexes of the transactions
-// whose list is incomplete. Only an import changes several resources in one command.
-func (im *Import) createdWith(named map[resource.Key]bool, transactions []resource.Transaction) (created map[resource.Key]bool, versions map[uint64]bool) {
-	created, versions = map[resource.Key]bool{}, map[uint64]bool{}
-	keyOf := func(c resource.Revision) resource.Key {
-		return resource.Key{Kind: c.Kind, Namespace: c.Key["namespace"], Name: c.Key["name"]}
-	}
-	telling := func(key resource.Key) bool {
-		return named[key] && (key.Kind == "route" || key.Kind == "service" && im.format == Kong)
-	}
-	latest := map[uint64]bool{}
-	for key := range named {
-		if telling(key) {
-			latest[im.byKey[key].Metadata().Version] = true
-		}
-	}
-	for _, t := range transactions {
-		if len(t.Changes) < 2 || t.Reverts != 0 || t.Canary != nil ||
-			!latest[t.Index] && !slices.ContainsFunc(t.Changes, func(c resource.Revision) bool { return telling(keyOf(c)) }) {
-			continue
-		}
-		versions[t.Index] = t.More > 0
-		for _, c := range t.Changes {
-			created[keyOf(c)] = created[keyOf(c)] || c.Action == adminapi.Created
-		}
-	}
-	return created, versions
 }
 
 // tagsOf returns the tags that hold the mark. A consumer has it in its data, because its tags grant access.
@@ -202,6 +176,19 @@ func index(objs []resource.Object) map[resource.Key]resource.Object {
 		byKey[obj.Key()] = obj
 	}
 	return byKey
+}
+
+func groupBy[T any, K comparable](items []T, keyOf func(T) K) map[K][]T {
+	groups := map[K][]T{}
+	for _, item := range items {
+		key := keyOf(item)
+		groups[key] = append(groups[key], item)
+	}
+	return groups
+}
+
+func serviceOf(route *resource.Route) resource.Key {
+	return resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service}
 }
 
 // All returns the resources of one type.

@@ -51,6 +51,9 @@ func (im *Import) Plan(imported []resource.Object, options Options) *Plan {
 	p.use(p.Namespace)
 	for _, obj := range imported {
 		old := p.byKey[obj.Key()]
+		if owner := ownerOf(old); owner != "" && !p.owned[obj.Key()] && p.format == Kong {
+			p.warn("%s is taken over from the import %s, whose other resources stay", obj.Key(), owner)
+		}
 		if old == nil || p.owned[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
 			p.Mark(obj)
 		}
@@ -70,7 +73,9 @@ func (im *Import) Plan(imported []resource.Object, options Options) *Plan {
 				p.plan.Put = append(p.plan.Put, route)
 				p.warn("%s is not from this import, and gets the steps that service %s loses; review its use", key, route.Service)
 			}
-			p.use(obj)
+			if p.use(obj); p.doubtful[key] {
+				p.warn("%s stays, because its origin is unknown; delete it if it is from an earlier version of these files", key)
+			}
 		case p.used[key]:
 			p.use(obj)
 			p.warn("%s is left over from an earlier import, and stays because another resource uses it", key)

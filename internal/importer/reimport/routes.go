@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -89,10 +90,13 @@ func pathOf(address string) string {
 	return address
 }
 
+// consumerList matches the beginning of the directives that change with Kong's consumers.
+var consumerList = regexp.MustCompile(`^"(basic_auth|request_header X-Consumer-[\w-]+) `)
+
 // keepServiceSteps appends to a route the steps that its service loses, with those before them, which they may depend on.
-// A route from elsewhere follows new settings of limits and CORS.
+// A route from elsewhere follows new settings of limits and CORS, and new passwords.
 func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
-	key := resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service}
+	key := serviceOf(route)
 	old, stored := p.byKey[key].(*resource.Service)
 	next, imported := p.imported[key].(*resource.Service)
 	if !stored || !imported || bytes.Equal(old.Use, next.Use) {
@@ -100,9 +104,11 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	}
 	lost, remaining := 0, slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
-		follows := !p.owned[route.Key()] && (step.Policy == "rate-limit" || step.Policy == "cors")
+		list := consumerList.Find(step.Options)
+		follows := !p.owned[route.Key()] && (step.Policy == "rate-limit" || step.Policy == "cors" || list != nil) || bytes.Contains(list, []byte("-ID"))
 		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
-			return s.Policy == step.Policy && s.Module == step.Module && s.When == step.When && (follows || bytes.Equal(s.Options, step.Options))
+			return s.Policy == step.Policy && s.Module == step.Module && s.When == step.When &&
+				(follows && bytes.HasPrefix(s.Options, list) || bytes.Equal(s.Options, step.Options))
 		}) {
 			lost = i + 1
 		}
