@@ -70,7 +70,18 @@ func (r *reader) accessOf(op node, path ...node) (a access) {
 	for _, requirement := range requirements.items() {
 		a.open = a.open || requirement.object() != nil && len(requirement.object()) == 0
 		for _, name := range slices.Sorted(maps.Keys(requirement.object())) {
-			objects = append(objects, schemes.member(name))
+			scheme := schemes.member(name)
+			for range maxReferences { // unlike follow, it accepts a broken reference, which matters only with Security
+				objects = append(objects, scheme)
+				ref := scheme.member("$ref").text()
+				if ref == "" {
+					break
+				}
+				var err error
+				if scheme, _, err = r.lookup(scheme.file, ref); err != nil {
+					break
+				}
+			}
 		}
 	}
 	a.closed = r.kongGuards(objects...)

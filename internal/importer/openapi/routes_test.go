@@ -54,6 +54,14 @@ func TestKongExtensions(t *testing.T) {
 	}
 }
 
+func TestKongExtensionOfReferencedScheme(t *testing.T) {
+	found := readWith(t, withFiles(t, nil), `{openapi: 3.0.3, paths: {/a: {get: {security: [{k: []}]}}},
+  components: {securitySchemes: {k: {$ref: '#/x-scheme'}}}, x-scheme: {type: http, scheme: basic, x-kong-security-basic-auth: {}}}`)
+	if !found.Incomplete {
+		t.Errorf("the extension is not reported: %v", found.Warnings)
+	}
+}
+
 func TestTimeAndReservedCharacters(t *testing.T) {
 	for version, want := range map[string]string{"3.0.3": `"pattern":`, "3.1.0": `"format":"time"`} {
 		use := string(read(t, version, `paths: {/a: {get: {parameters: [{name: t, in: query, allowReserved: true, schema: {format: time}}]}}}`).Routes[0].Use)
