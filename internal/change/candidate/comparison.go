@@ -17,6 +17,11 @@ type comparison struct {
 	seconds    [2]int // with requests
 	alone      bool   // whether the canary has had requests in a second in which the baseline had none
 	earlier    sample // the route's requests before the canary began
+
+	// unfiltered tests the last share with all of its clients. The canary has served so many requests there, and judged
+	// are those of the clients that were not left out.
+	unfiltered     concurrentTest
+	served, judged float64
 }
 
 // limits are what the comparisons of one signal have in common.
@@ -43,6 +48,12 @@ func (c *comparison) add(p pair, second int, margin float64, outage bool) {
 	if !outage {
 		c.filter.add(p, second)
 	}
+}
+
+// addUnfiltered records a second of the last share.
+func (c *comparison) addUnfiltered(all, judged pair, margin float64) {
+	c.unfiltered.add(all, margin)
+	c.served, c.judged = c.served+all[canary].n, c.judged+judged[canary].n
 }
 
 // outage reports whether a strong burst is in progress, which quiet routes cannot recognize by themselves.
@@ -86,6 +97,8 @@ func (c *comparison) burst(l limits) pair {
 // rejects reports whether a sequential test shows that the canary, which has served so many requests, is above its limit.
 func (c *comparison) rejects(l limits, requests uint64) bool {
 	switch {
+	case c.served >= Enough && c.judged <= c.served/4 && c.unfiltered.rejects(l.margin, alphaConcurrent/l.tests):
+		return true // it has hardly any clients but those that fail, and no wider share will add some
 	case c.all[canary].failed < enoughFailures:
 		return false
 	case c.concurrent.rejects(l.margin, alphaConcurrent/l.tests):

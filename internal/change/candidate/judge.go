@@ -65,7 +65,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	backlog := c.Restarted && nodes > max(j.nodes, 1)
 	j.nodes, j.second = nodes, j.second+1
 	for _, counts := range c.Routes {
-		j.record(counts, backlog, rec.Share, now)
+		j.record(rec, counts, backlog, now)
 	}
 	if len(j.routes) == 0 {
 		return Decision{}
@@ -89,7 +89,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 
 // record adds what a route has counted since the last call. A backlog is what other nodes counted before this one
 // restarted. They have judged it, and its bursts cannot be told apart here, so only its baseline is kept.
-func (j *Judge) record(counts RouteCounts, backlog bool, share float64, now time.Time) {
+func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.Time) {
 	r := j.route(counts.Route)
 	live, liveOK := counts.Live.since(r.Live)
 	tried, triedOK := counts.Canary.since(r.Canary)
@@ -99,12 +99,15 @@ func (j *Judge) record(counts RouteCounts, backlog bool, share float64, now time
 	if backlog {
 		tried = Group{}
 	} else if counts.Route == (Route{}) {
-		j.timeline.add(Groups{live, tried}, share, now)
+		j.timeline.add(Groups{live, tried}, rec.Share, now)
 	}
 	for signal, l := range j.limits {
 		if total := j.routes[0]; l.margin < 1 || signal == failures || r.Live.Rejected+r.Canary.Rejected > 0 { // a limit may be set later
 			p := pair{sampleOf(live.Judged[signal]), sampleOf(tried.Judged[signal])}
 			r.by[signal].add(p, j.second, l.margin, r != total && total.by[signal].outage())
+			if !rec.widens() {
+				r.by[signal].addUnfiltered(pair{live.sample(signal), tried.sample(signal)}, p, l.margin)
+			}
 		}
 	}
 }
@@ -190,7 +193,7 @@ func (r *judgedRoute) place() string {
 
 // hold says why a step that is due continues, or returns "". Only a lack of requests holds it without a time limit.
 func (j *Judge) hold(rec *Record, now time.Time) string {
-	_, more := rec.Schedule.After(rec.Share)
+	more := rec.widens()
 	total, held := j.routes[0].Canary, now.Sub(j.heldSince)
 	if r := j.hanging(rec, false); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.place())
@@ -231,7 +234,7 @@ func (j *Judge) finalReason(rec *Record) string {
 	if r := j.hanging(rec, true); r != nil {
 		return fmt.Sprintf("%d requests have no response with the changes, the oldest after %.0f minutes%s", r.Canary.Unanswered, maxWait.Minutes(), r.place())
 	}
-	if _, more := rec.Schedule.After(rec.Share); more {
+	if rec.widens() {
 		return ""
 	}
 	return j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.rejectsFinally(l) })

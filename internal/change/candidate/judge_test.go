@@ -40,6 +40,16 @@ func TestJudge(t *testing.T) {
 		r.judge.SetEarlier(map[Route]Group{{"n", "r"}: {Served: Served{1000, failed}}})
 		return r
 	}
+	twoFail := func(status, healthy int) func(*run, int) {
+		return func(r *run, _ int) {
+			r.rec.Max4xx = new(0.05)
+			r.send("r", false, 18, 0, 0)
+			r.send("r", true, healthy, 0, 0)
+			for _, client := range []string{"a", "b"} {
+				r.nodes[0].Served(&Open{InCanary: true, Route: Route{"n", "r"}, Client: client}, status, status >= 500)
+			}
+		}
+	}
 	for name, tt := range map[string]struct {
 		run      *run
 		traffic  func(r *run, second int)
@@ -66,15 +76,19 @@ func TestJudge(t *testing.T) {
 				r.send("quiet", true, 1, 1, 500)
 			}
 		}, Aborted, 1, 100, "on route n/quiet"},
-		"one client is all":    {newRun(1, 0, 1), func(r *run, s int) { r.nodes[0].Served(&Open{InCanary: true}, 200, s%3 == 0) }, Aborted, 20, 20, ""},
-		"an outage of both":    {staged(60), func(r *run, s int) { r.split(during(s, 0, 40, 100), during(s, 0, 40, 100), 500) }, Promoted, 120, 240, ""},
-		"a burst at 100%":      {staged(20), func(r *run, s int) { r.split(0, during(s, 20, 30, 100), 500) }, Promoted, 40, 60, ""},
-		"a burst of its own":   {staged(60), func(r *run, s int) { r.split(0, during(s, 40, 45, 100), 500) }, Aborted, 41, 43, ""},
-		"bad after a long run": {newRun(1, 0, 0.2), func(r *run, s int) { r.split(5, 5+during(s, 600, 1000, 45), 500) }, Aborted, 601, 620, ""},
-		"bad at the very end":  {staged(200), func(r *run, s int) { r.split(0, during(s, 398, 1000, 20), 500) }, Aborted, 480, 500, "has risen"},
-		"as before the canary": {afterErrors(50), func(r *run, _ int) { r.split(0, 5, 500) }, Promoted, 60, 60, ""},
-		"worse than before":    {afterErrors(50), func(r *run, _ int) { r.split(0, 15, 500) }, Aborted, 1, 20, ""},
-		"broken a second time": {afterErrors(1000), func(r *run, _ int) { r.split(0, 100, 500) }, Aborted, 1, 1, ""},
+		"one client is all":     {newRun(1, 0, 1), func(r *run, s int) { r.nodes[0].Served(&Open{InCanary: true}, 200, s%3 == 0) }, Aborted, 20, 20, ""},
+		"an outage of both":     {staged(60), func(r *run, s int) { r.split(during(s, 0, 40, 100), during(s, 0, 40, 100), 500) }, Promoted, 120, 240, ""},
+		"a burst at 100%":       {staged(20), func(r *run, s int) { r.split(0, during(s, 20, 30, 100), 500) }, Promoted, 40, 60, ""},
+		"a burst of its own":    {staged(60), func(r *run, s int) { r.split(0, during(s, 40, 45, 100), 500) }, Aborted, 41, 43, ""},
+		"bad after a long run":  {newRun(1, 0, 0.2), func(r *run, s int) { r.split(5, 5+during(s, 600, 1000, 45), 500) }, Aborted, 601, 620, ""},
+		"bad at the very end":   {staged(200), func(r *run, s int) { r.split(0, during(s, 398, 1000, 20), 500) }, Aborted, 480, 500, "has risen"},
+		"as before the canary":  {afterErrors(50), func(r *run, _ int) { r.split(0, 5, 500) }, Promoted, 60, 60, ""},
+		"worse than before":     {afterErrors(50), func(r *run, _ int) { r.split(0, 15, 500) }, Aborted, 1, 20, ""},
+		"broken a second time":  {afterErrors(1000), func(r *run, _ int) { r.split(0, 100, 500) }, Aborted, 1, 1, ""},
+		"its only clients fail": {newRun(1, time.Minute, 0.1), twoFail(500, 0), Aborted, 10, 10, "20 of 20"},
+		"they fail, no steps":   {newRun(1, 0, 0.1), twoFail(500, 0), Aborted, 10, 10, "20 of 20"},
+		"they are rejected":     {newRun(1, 0, 0.1), twoFail(401, 0), Aborted, 10, 10, "4xx"},
+		"two of many fail":      {newRun(1, time.Minute, 0.5), twoFail(500, 16), Promoted, 60, 60, ""},
 		"a node restarts at 100%": {staged(20), func(r *run, second int) {
 			if second == 25 {
 				r.nodes = []*Tally{NewTally(), NewTally()}

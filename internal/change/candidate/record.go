@@ -80,6 +80,14 @@ func (s *Schedule) After(share float64) (float64, bool) {
 	return 0, false
 }
 
+// widens reports whether a wider share is scheduled.
+func (r *Record) widens() (more bool) {
+	if r.Schedule != nil {
+		_, more = r.Schedule.After(r.Share)
+	}
+	return more
+}
+
 // Change is what a candidate would do with a resource.
 type Change struct {
 	Kind string            `json:"kind"`

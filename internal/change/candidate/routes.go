@@ -48,6 +48,11 @@ func (g *Group) add(o Group) {
 	}
 }
 
+// sample returns the requests of all clients.
+func (g Group) sample(signal int) sample {
+	return sampleOf(Served{g.Requests, [signals]uint64{g.Failures, g.Rejected}[signal]})
+}
+
 // since returns the requests that have ended after an earlier count. It fails if a node has lost its counts meanwhile.
 func (g Group) since(earlier Group) (_ Group, ok bool) {
 	ok = g.Rejected >= earlier.Rejected
