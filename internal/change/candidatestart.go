@@ -66,12 +66,21 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 	if err != nil {
 		return Results{}, err
 	}
-	if ops = append(ops, records...); c.Mode == candidate.Rehearsal && len(a.own.edits) > 0 {
+	if ops = append(ops, records...); c.Mode == candidate.Rehearsal && a.inOwnFiles(ctx) {
 		warnings = append(warnings, "Caddy loads these files itself, so its next start or reload applies them, whatever the verdict")
 	}
 	a.agreed, a.kept = true, true // try again if another candidate has changed meanwhile
 	index, err := a.writer.commit(withEvent(ctx, a.db, c, action, shareOf(c)), ops...)
 	return Results{Index: index, Warnings: append(warnings, unwritable...)}, err
+}
+
+// inOwnFiles reports whether this node's resource files have one of the changes of a candidate.
+func (a *attempt) inOwnFiles(ctx context.Context) bool {
+	own := a.own
+	if own.edits == nil { // they are not read for new resources
+		own = a.readOwnEdits(ctx)
+	}
+	return slices.ContainsFunc(a.ops, func(op state.Op) bool { return !op.Only && own.edits[op.Key].Object != nil })
 }
 
 // resealed is [Writer.sealed], but reuses the ciphertext of a running canary, so that equal changes are equal bytes.

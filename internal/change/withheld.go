@@ -39,6 +39,40 @@ func (a *attempt) withhold(ctx context.Context, c *candidate.Record) ([]state.Op
 	return l.records, nil
 }
 
+// withholdStored adds the records for the stored canaries that a node below feature level 14 has started.
+func (a *attempt) withholdStored(ctx context.Context) error {
+	all, _ := StoredCandidates(a.db) // an unreadable one must not keep the node from starting
+	for _, c := range all {
+		ops, err := Operations(c.Record)
+		if err != nil || c.Mode != candidate.Canary {
+			continue
+		}
+		lists, err := readWithheld(a.db)
+		if err != nil {
+			return err
+		}
+		l := &loader{attempt: a}
+		for _, op := range ops {
+			list := lists[withheldKey(op.Key)]
+			recorded := list != nil && slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Canary == c.ID })
+			if recorded || op.Only || op.Delete || a.db.Check([]state.Op{state.Require(op.Key, op.If)}) != nil { // it may have been applied since
+				continue
+			}
+			if one, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If); err == nil {
+				if err := l.setWithheld(ctx, one.Object, c.Record); err != nil {
+					return err
+				}
+			}
+		}
+		if len(l.records) > 0 {
+			if _, err := a.writer.applyWith(ctx, nil, l.records); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // setWithheld records that an edition belongs to the canary c, or to none if that is nil.
 func (l *loader) setWithheld(ctx context.Context, obj resource.Object, c *candidate.Record) error {
 	var list listing
@@ -88,8 +122,11 @@ func readWithheld(db *state.DB) (map[resource.Key]*listing, error) {
 }
 
 // markWithheld marks the items that belong to a canary which was not promoted. Its resources may depend on each other, so
-// all of them are withheld while one is as the canary had it. Only a reload takes an edit of another one for the fix.
+// all of them are withheld while one is as the canary had it. An edit of another one need not be the fix.
 func (l *loader) markWithheld(ctx context.Context) error {
+	if err := l.withholdStored(ctx); err != nil {
+		return err
+	}
 	lists, err := readWithheld(l.db)
 	if err != nil || len(lists) == 0 {
 		return err
@@ -122,16 +159,12 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	}
 	var all []*item
 	for _, id := range slices.Sorted(maps.Keys(kept)) {
-		if l.mode == Reloaded && len(edited[id]) > 0 {
-			l.revived = append(l.revived, fmt.Sprintf("applying %s from a canary that was not promoted, together with the later edit of %s", itemNames(kept[id]), itemNames(edited[id])))
-			continue
-		}
 		all = append(append(all, kept[id]...), edited[id]...)
 	}
 	if all = l.withReferrers(all); len(all) > 0 {
 		l.withholds = true
 		l.revived = append(l.revived, fmt.Sprintf("skipping %s: the change is that of a canary that is running or was aborted; "+
-			"undo or fix it in the file, or force it with dgate-cli apply -f %s", itemNames(all), all[0].File))
+			"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(all), all[0].File))
 	}
 	return nil
 }

@@ -28,7 +28,8 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 		"hotfix":            {"canary s=2", "cli s=3", "abort", "A s=2 -> s=3 x=1"},
 		"unrelated edit":    {"canary s=2", "abort", "A s=2 x=2 -> s=1 x=2"},
 		"fixed":             {"canary s=2 x=2", "abort", "A s=2 x=2", "A s=3 x=3 -> s=3 x=3"},
-		"partly edited":     {"canary s=2 x=2", "abort", "A s=2 x=3 -> s=1 x=1", "reload s=2 x=1 -> s=1 x=1", "reload s=2 x=3 -> s=2 x=3"},
+		"partly edited":     {"canary s=2 x=2", "abort", "A s=2 x=3 -> s=1 x=1", "reload s=2 x=1 -> s=1 x=1", "reload s=2 x=3 -> s=1 x=1"},
+		"of an older node":  {"canary s=2 x=2", "unrecorded s x", "A s=2 x=2 -> s=1 x=1", "abort", "A s=2 x=2 -> s=1 x=1"},
 		"needed by an edit": {"cli s", "canary s=2", "abort", "A s=2 r=1 x=2 -> x=2"},
 		"forced":            {"canary s=2", "abort", "cli s=2", "A s=2", "A s=3", "A s=2 -> s=2 x=1"},
 		"promoted later":    {"canary s=2", "abort", "canary s=2", "promote", "A s=3", "A s=2 -> s=2 x=1"},
@@ -43,6 +44,11 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 				switch words := strings.Fields(action); words[0] {
 				case "canary":
 					f.must(f.Try(f.admin(), rec, fleetChanges(words[1:])...))
+				case "unrecorded":
+					for _, c := range fleetChanges(words[1:]) {
+						key := resource.Key{Kind: state.Listed, Namespace: "canary", Name: c.Key.Kind + "/default/" + c.Key.Name}
+						f.propose(state.Command{Ops: []state.Op{state.Delete(key, state.Condition{})}})
+					}
 				case "abort":
 					f.must(f.EndCandidate(f.admin(), rec.ID))
 				case "promote":
@@ -87,6 +93,22 @@ func TestApplyOwnFiles(t *testing.T) {
 	f.command("s=1")
 	if f.load("A", change.Edited, "s=2", "x=2"); f.stored() != "s=1 x=2" {
 		t.Errorf("after a revert and a restart: %s", f.stored())
+	}
+}
+
+func TestRehearsalOfOwnFilesWarns(t *testing.T) {
+	t.Parallel()
+	for route, want := range map[string]int{"r=1": 1, "r=2": 0} {
+		f := newFleet(t, state.FeatureLevel)
+		f.load("A", change.Edited, "s=1")
+		f.Files = func() (string, []change.Listed, error) {
+			return "A", []change.Listed{{Object: fleetObject("s=1")}, {Object: fleetObject("r=1")}}, nil
+		}
+		ctx := state.WithOrigin(f.admin(), state.Origin{Source: "file"})
+		results, err := f.Try(ctx, &candidate.Record{Mode: candidate.Rehearsal}, fleetChanges([]string{"s=1", route})...)
+		if err != nil || len(results.Warnings) != want {
+			t.Errorf("%s: error %v, warnings %q", route, err, results.Warnings)
+		}
 	}
 }
 
