@@ -108,6 +108,7 @@ type node struct {
 	name   string
 	space  string // its network namespace, or ""
 	wasOld bool   // whether it began with an earlier release
+	ext4   bool   // whether its data directory is a mounted image
 
 	mu     sync.Mutex
 	paused bool

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"testing"
 
@@ -15,21 +14,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// volatileDisk gives a node an ext4 file system of its own, for [node.cutPower].
-func (n *node) volatileDisk(t testing.TB) {
+// volatileDisk gives a node an ext4 file system of its own, for [node.cutPower]. After an error, the node has an
+// ordinary directory.
+func (n *node) volatileDisk(t testing.TB) error {
 	t.Helper()
-	if os.Getuid() != 0 || runtime.GOOS != "linux" {
-		t.Skip("needs root on Linux to mount a disk")
-	}
 	n.DataDir = filepath.Join(t.TempDir(), "disk")
 	if err := errors.Join(run("truncate", "-s", "512M", n.image()), run("mkfs.ext4", "-q", n.image()), n.mount()); err != nil {
-		t.Skip(err)
+		return err
 	}
+	n.ext4 = true
 	t.Cleanup(func() {
 		if err := errors.Join(n.end(), n.unmount()); err != nil {
 			t.Error(err)
 		}
 	})
+	return nil
 }
 
 func (n *node) image() string { return n.DataDir + ".img" }
@@ -61,10 +60,13 @@ func shutDownDisk(dir string) error {
 	return unix.IoctlSetPointerInt(int(f.Fd()), ext4Shutdown, noLogFlush)
 }
 
-// cutPower kills a node, drops all that it has not synced, and makes its files look like those of an earlier boot.
-func (n *node) cutPower() error {
-	unsynced, dirty := filepath.Join(n.DataDir, "unsynced"), filepath.Join(n.DataDir, "dirty")
-	if err := errors.Join(n.kill(), os.WriteFile(unsynced, []byte("lost"), 0o600), shutDownDisk(n.DataDir)); err != nil {
+// dropUnsynced discards what has not been synced to the node's image, if it has one.
+func (n *node) dropUnsynced() error {
+	if !n.ext4 {
+		return nil
+	}
+	unsynced := filepath.Join(n.DataDir, "unsynced")
+	if err := errors.Join(os.WriteFile(unsynced, []byte("lost"), 0o600), shutDownDisk(n.DataDir)); err != nil {
 		return err
 	}
 	// A copy gets a new loop device, even if the old one has not been released yet.
@@ -74,6 +76,15 @@ func (n *node) cutPower() error {
 	if data, _ := os.ReadFile(unsynced); string(data) == "lost" {
 		return errors.New("an unsynced write has survived the power cut")
 	}
+	return nil
+}
+
+// cutPower kills a node, drops all that it has not synced, and makes its files look like those of an earlier boot.
+func (n *node) cutPower() error {
+	if err := errors.Join(n.kill(), n.dropUnsynced()); err != nil {
+		return err
+	}
+	dirty := filepath.Join(n.DataDir, "dirty")
 	if _, err := os.Stat(dirty); err != nil {
 		return err
 	}
@@ -162,7 +173,9 @@ func TestPowerCut(t *testing.T) {
 	c.grow(3)
 	c.addEdge()
 	for _, n := range c.nodes {
-		n.volatileDisk(t)
+		if err := n.volatileDisk(t); err != nil {
+			t.Skip(err)
+		}
 	}
 	c.must(each(c.nodes, (*node).start))
 	c.complete(3)

@@ -130,7 +130,9 @@ func TestSoak(t *testing.T) {
 	c.grow(4)
 	c.addEdge()
 	for _, n := range c.nodes {
-		n.volatileDisk(t)
+		if err := n.volatileDisk(t); err != nil {
+			t.Logf("power cuts keep the unsynced writes of %s: %v", n.name, err)
+		}
 		n.Backups = backups
 	}
 	c.must(each(c.nodes, (*node).start))
