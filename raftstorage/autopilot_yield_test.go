@@ -22,7 +22,7 @@ func TestOneWayPartitions(t *testing.T) {
 
 	c.block(f, l, third)
 	c.eventually("report the unreachable leader", func() bool { return c.nodes[f].Status().LeaderUnreachable != "" })
-	if c.nodes[f].Rejoined(t.Context()) == nil && c.nodes[f].Follows() {
+	if c.probe(f) == nil && c.nodes[f].Follows() {
 		t.Error("a node that cannot call its leader has rejoined")
 	}
 	ms := mustStore(t, c.nodes[l]).membership
@@ -34,6 +34,6 @@ func TestOneWayPartitions(t *testing.T) {
 	c.leads(third) // which both others reach
 	write(t, c.nodes[f], service("a", "http://a"))
 	c.eventually("rejoin", func() bool {
-		return c.nodes[f].Rejoined(t.Context()) == nil && c.nodes[f].Status().LeaderUnreachable == ""
+		return c.probe(f) == nil && c.nodes[f].Status().LeaderUnreachable == ""
 	})
 }

@@ -87,3 +87,24 @@ func TestReplayOfFormerSoleVoter(t *testing.T) {
 		t.Errorf("%v, with the services %v", err, names(t, c.nodes[0], "service"))
 	}
 }
+
+// The first node of a cluster has no join list. If it cannot rebuild its state, it still waits for the others.
+func TestFirstNodeWithoutStateWaits(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	write(t, c.nodes[0], service("a", "http://a"))
+	stop(t, c.nodes[1])
+	stop(t, c.nodes[0])
+	must(t, os.Remove(c.cfgs[0].path(state.FileName)))
+	must(t, os.Remove(c.cfgs[0].path(disk.CommitFile)))
+	c.open(0)
+	serves := func() bool { _, err := c.nodes[0].CaughtUp(t.Context()); return err == nil }
+	if serves() {
+		t.Error("it serves an empty state")
+	}
+	c.open(1)
+	c.eventually("catch up", serves)
+	if got := names(t, c.nodes[0], "service"); len(got) != 1 {
+		t.Errorf("services: %v", got)
+	}
+}

@@ -105,6 +105,7 @@ func TestBehindOnFailingDisk(t *testing.T) {
 			if err := n.Snapshot(); resource.CodeOf(err) != resource.NoLeader {
 				t.Errorf("snapshot: %v", err)
 			}
+			must(t, n.Rejoined(t.Context())) // no other node could take its traffic
 			mend()
 			must(t, n.Barrier(t.Context()))
 			if diff := cmp.Diff([]string{"s1", "s2"}, names(t, n, "service")); diff != "" {

@@ -20,8 +20,9 @@ func (s *store) ready(ctx context.Context) error {
 	}
 	ctx, cancel := s.retryingStore().WhileWorking(ctx)
 	defer cancel()
+	needsPeers := s.partial.Load() && len(s.membership.servers()) > 1 // a first node that has lost its state
 	switch {
-	case s.db.ClusterID() == "" && s.cluster.Load().mayBegin():
+	case s.db.ClusterID() == "" && s.cluster.Load().mayBegin() && !needsPeers:
 		if err := s.waitForCluster(ctx, s.cfg.timing.catchUp); err != nil {
 			if failed := s.storageFailure(); failed != nil {
 				return failed

@@ -14,32 +14,41 @@ import (
 )
 
 // Rejoined returns nil if a rolling restart may continue past this node: it has applied all committed entries, and
-// votes if the cluster needs that. It also returns nil if no peer has a leader either, as after a loss of quorum.
+// votes if the cluster needs that. It also returns nil if no peer can write either, as without a quorum or with full disks.
 func (n *Node) Rejoined(ctx context.Context) error {
 	s, err := n.current()
 	if err != nil {
 		return err
 	}
-	if err := s.writable(); err != nil {
-		return err
-	}
-	ms, c := s.membership, s.clusterConfig()
+	ms, c, readOnly := s.membership, s.clusterConfig(), s.writable()
 	switch l, _ := s.leading.get(); {
-	case ms.leads():
+	case s.soleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil
 	case c == nil:
 		return errors.New(cmp.Or(ms.lonely(), "this node is not the leader yet"))
-	case !l.known():
-		return ms.checkLeaderless(ctx, c.Join)
+	case !l.known() || readOnly != nil:
+		if err := ms.checkLeaderless(ctx, c.Join); err != nil {
+			return cmp.Or(readOnly, err)
+		}
+		return nil
 	}
 	if err := s.catchUp(ctx); err != nil {
 		return fmt.Errorf("this node has not caught up with the leader: %w", err)
 	}
-	servers := ms.servers()
-	if self, _ := findServer(servers, string(s.id())); !c.Edge && self.Suffrage != raft.Voter && len(votersOf(servers)) < voterTarget(c.Expect) {
+	if !c.Edge && ms.awaitsPromotion() {
 		return errors.New("this node has not been promoted to voter yet")
 	}
 	return nil
+}
+
+// awaitsPromotion reports whether this server is neither a voter nor a spare. Only the leader knows how many voters
+// are enough: while a cluster is scaled up, it still expects the old number.
+func (ms *membership) awaitsPromotion() bool {
+	voters := votersOf(ms.servers())
+	_, votes := findServer(voters, string(ms.id()))
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	return !votes && ms.told != spareProblem(len(voters))
 }
 
 // checkLeaderless returns nil unless there is a sign that the cluster works without this node.
@@ -56,7 +65,7 @@ func (ms *membership) checkLeaderless(ctx context.Context, join []string) error 
 		case why != "":
 			rejected = fmt.Errorf("%s: %s", addresses[i], why)
 		case errs[i] != nil || g.ID == string(ms.id()):
-		case g.Leader != "":
+		case g.Leader != "" && g.Storage == "":
 			return fmt.Errorf("%s has a leader, which this node does not follow yet", addresses[i])
 		default:
 			responded = true

@@ -56,9 +56,15 @@ func TestSelfCheck(t *testing.T) {
 	const failure = "the self-check fails (secrets, modules, policies)"
 	probes := []string{"readyz", "readyz/traffic", "readyz/startup"}
 	g := startGateway(t, probedCaddyfile("", wrong+probedCluster("role edge\njoin "+first.Raft)))
+	g.awaitBody("readyz", http.StatusServiceUnavailable, failure)
+	g.expectStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK) // no other edge could take its traffic
+	healthy := startGateway(t, probedCaddyfile("", right+probedCluster("role edge\njoin "+first.Raft)))
 	for _, probe := range probes {
 		g.awaitBody(probe, http.StatusServiceUnavailable, failure)
 		first.awaitStatus(first.Site+"/dgate/"+probe, http.StatusOK)
+	}
+	if err := healthy.Stop(); err != nil {
+		t.Fatal(err)
 	}
 	g.awaitBody("metrics", http.StatusOK, `dgate_self_check_ok{check="secrets"} 0`)
 	g.awaitBody("metrics", http.StatusOK, `dgate_self_check_ok{check="leader"} 1`)

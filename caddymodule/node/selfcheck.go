@@ -78,6 +78,16 @@ type PeerCheck struct {
 	Applied uint64 `json:"applied"`
 	// Serving is false if the node takes no traffic for another reason.
 	Serving bool `json:"serving"`
+	// Pool is equal for nodes that can be assumed to share a load balancer. It is empty for an earlier release.
+	Pool string `json:"pool"`
+}
+
+// pool separates edges from the other nodes, which may be in another region or get no client traffic at all.
+func (n *Node) pool() string {
+	if n.Store.Status().Edge {
+		return "edges"
+	}
+	return "voters"
 }
 
 // serveSelfCheck responds to [Node.PeerChecks].
@@ -89,7 +99,7 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	_, err := n.Gateway.CurrentTable(ctx, n.Store.DB())
 	serving := err == nil && n.CheckServing(ctx) == nil && n.Gateway.AwaitModules(ctx) == nil && !caddy.Exiting()
 	faults := n.SelfCheck()
-	check := PeerCheck{Failed: faults.Checks(), Applied: applied, Serving: serving}
+	check := PeerCheck{Failed: faults.Checks(), Applied: applied, Serving: serving, Pool: n.pool()}
 	check.Faults = len(slices.DeleteFunc(faults, func(f adminapi.Fault) bool { return f.Check == adminapi.CheckLeader }))
 	return check, nil
 }
@@ -126,25 +136,32 @@ type Comparison struct {
 	Faults adminapi.Faults
 	// Own is true if a peer has fewer.
 	Own bool
-	// Replaceable is true if at least half of the serving nodes have fewer, so that they can take the traffic. It is
-	// never true for the node with the fewest.
+	// Replaceable is true if at least half of the serving nodes of its pool have fewer, so that they can take the
+	// traffic. It is never true for the node with the fewest.
 	Replaceable bool
 	// Unknown is true if there are peers, but none to compare with.
 	Unknown bool
 }
 
 // compare ignores peers that have not applied the entry since: they may lack the faulty resource.
-func compare(faults adminapi.Faults, since uint64, peers map[string]PeerCheck) Comparison {
+func compare(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
+	c := Comparison{Faults: faults, Unknown: true}
 	serving, better := 1, 0
 	for _, peer := range peers {
-		if peer.Serving && peer.Applied >= since {
+		if !peer.Serving || peer.Applied < since {
+			continue
+		}
+		fewer := peer.Faults < len(faults)
+		c.Unknown, c.Own = false, c.Own || fewer
+		if peer.Pool == pool {
 			serving++
-			if peer.Faults < len(faults) {
+			if fewer {
 				better++
 			}
 		}
 	}
-	return Comparison{Faults: faults, Own: better > 0, Replaceable: 2*better >= serving, Unknown: serving == 1}
+	c.Replaceable = 2*better >= serving
+	return c
 }
 
 // probes is the state of [Node.Compare] and [Node.Rejoined].
@@ -169,7 +186,7 @@ func (n *Node) Compare() Comparison {
 	if len(faults) == 0 || len(n.Store.Others()) == 0 {
 		return Comparison{Faults: faults}
 	}
-	return compare(faults, since, p.peers.get(func() map[string]PeerCheck { return n.PeerChecks(context.Background()) }))
+	return compare(faults, since, n.pool(), p.peers.get(func() map[string]PeerCheck { return n.PeerChecks(context.Background()) }))
 }
 
 // Rejoined returns a recent result of the store's method of that name.

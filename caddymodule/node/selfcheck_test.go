@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 )
 
-// However faults are spread over up to five nodes, at least half of them stay in the load balancer.
+// However faults are spread over up to five edges, at least half of them stay in the load balancer.
 func TestFaultsLeaveEnoughNodes(t *testing.T) {
 	for size, cases := 1, 3; size <= 5; size, cases = size+1, cases*3 {
 		for digits := range cases {
@@ -18,13 +18,18 @@ func TestFaultsLeaveEnoughNodes(t *testing.T) {
 			}
 			out := 0
 			for self, count := range faults {
-				peers := map[string]PeerCheck{"lagging": {Serving: true, Applied: 6}, "starting": {Applied: 7}}
+				peers := map[string]PeerCheck{
+					"lagging":         {Serving: true, Applied: 6, Pool: "edges"},
+					"starting":        {Applied: 7, Pool: "edges"},
+					"voter":           {Serving: true, Applied: 7, Pool: "voters"},
+					"earlier release": {Serving: true, Applied: 7},
+				}
 				for i, count := range faults {
 					if i != self {
-						peers[strconv.Itoa(i)] = PeerCheck{Faults: count, Serving: true, Applied: 7}
+						peers[strconv.Itoa(i)] = PeerCheck{Faults: count, Serving: true, Applied: 7, Pool: "edges"}
 					}
 				}
-				if compare(make(adminapi.Faults, count), 7, peers).Replaceable {
+				if compare(make(adminapi.Faults, count), 7, "edges", peers).Replaceable {
 					out++
 				}
 			}
