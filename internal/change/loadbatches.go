@@ -49,7 +49,8 @@ func (w *Writer) PlanBatches(ctx context.Context, changes []Change) (warnings []
 }
 
 // applyListed stores resources and the records of their files, in one transaction if they fit. Otherwise it checks all
-// batches before it stores the first, and stores the records last, so that an interrupted load is repeated.
+// batches before it stores the first. The node's own record precedes the batches and their listings follow them, so
+// that after an interruption the same files count as an edit, and the previous files as a rollback.
 func (w *Writer) applyListed(ctx context.Context, changes []Change, records []state.Op) (warnings []string, err error) {
 	batches, _, err := w.divide(changes)
 	if err != nil {
@@ -63,12 +64,25 @@ func (w *Writer) applyListed(ctx context.Context, changes []Change, records []st
 	if _, err := w.PlanBatches(ctx, changes); err != nil {
 		return nil, err
 	}
+	changed := make(map[resource.Key]bool, len(changes))
+	for _, c := range changes {
+		changed[listingKey(c.Target())] = true
+	}
+	if err := w.storeRecords(ctx, records, func(op state.Op) bool { return changed[op.Key] }); err != nil {
+		return nil, err
+	}
 	for i, batch := range batches {
 		more, err := w.applyWith(ctx, pick(changes, batch), nil)
 		if warnings = append(warnings, more...); err != nil {
 			return warnings, fmt.Errorf("%w; this was batch %d of %d, and any earlier ones were applied", err, i+1, len(batches))
 		}
 	}
+	return warnings, w.storeRecords(ctx, records, func(op state.Op) bool { return !changed[op.Key] })
+}
+
+// storeRecords stores records in as many commands as they need.
+func (w *Writer) storeRecords(ctx context.Context, records []state.Op, skip func(state.Op) bool) (err error) {
+	records = slices.DeleteFunc(slices.Clone(records), skip)
 	for len(records) > 0 && err == nil {
 		n, size := 1, len(records[0].Data)
 		for ; n < min(len(records), state.MaxOps) && size+len(records[n].Data) < state.MaxCommandSize/2; n++ {
@@ -77,7 +91,7 @@ func (w *Writer) applyListed(ctx context.Context, changes []Change, records []st
 		_, err = w.applyWith(ctx, nil, records[:n])
 		records = records[n:]
 	}
-	return warnings, err
+	return err
 }
 
 func (w *Writer) applyWith(ctx context.Context, changes []Change, records []state.Op) (warnings []string, err error) {

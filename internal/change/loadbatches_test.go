@@ -2,6 +2,7 @@ package change_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
@@ -37,23 +38,55 @@ func TestLoadChecksOnlyEdits(t *testing.T) {
 	}
 }
 
+func oneByOne(objs []resource.Object) (batches, needs [][]int, _ error) {
+	var earlier []int
+	for i := range objs {
+		batches, needs, earlier = append(batches, []int{i}), append(needs, earlier), append(earlier, i)
+	}
+	return batches, needs, nil
+}
+
+// interruptingCode fails each check once stop reports true.
+type interruptingCode struct {
+	countingCode
+	stop func() bool
+}
+
+func (c *interruptingCode) Check(context.Context, *state.DB, []change.Change) ([]string, error) {
+	if c.stop() {
+		return nil, errors.New("interrupted")
+	}
+	return nil, nil
+}
+
+func TestLoadAfterInterruption(t *testing.T) {
+	for _, v := range []string{"1", "2", "3"} {
+		f := newFleet(t, state.LevelRollouts)
+		f.Divide = oneByOne
+		f.load("A", change.Edited, "s=1", "r=1")
+		f.Code = &interruptingCode{stop: func() bool { return f.stored() == "s=2 r=1" }}
+		if _, err := f.Load(t.Context(), "A", []change.Listed{{Object: fleetObject("s=2")}, {Object: fleetObject("r=2")}}, change.Edited); err == nil {
+			t.Fatal("the load was not interrupted")
+		}
+		f.Code = nil
+		f.load("A", change.Edited, "s="+v, "r="+v)
+		if got := f.stored(); got != "s="+v+" r="+v {
+			t.Errorf("a start with version %s of the files left %s", v, got)
+		}
+	}
+}
+
 func TestLoadInBatches(t *testing.T) {
 	f := newFleet(t, state.LevelRollouts)
-	f.Divide = func(objs []resource.Object) (batches, needs [][]int, _ error) {
-		var earlier []int
-		for i := range objs {
-			batches, needs, earlier = append(batches, []int{i}), append(needs, earlier), append(earlier, i)
-		}
-		return batches, needs, nil
-	}
+	f.Divide = oneByOne
 	before := f.store.DB().Applied()
 	_, err := f.Load(t.Context(), "A", []change.Listed{{Object: fleetObject("s2=1")}, {Object: fleetObject("r=1")}}, change.Edited)
 	if err == nil || f.store.DB().Applied() != before {
 		t.Fatalf("the second batch lacks its service; stored %q, error %v", f.stored(), err)
 	}
 	f.load("A", change.Edited, "s=1", "r=1")
-	if n := f.store.DB().Applied() - before; n != 3 {
-		t.Errorf("%d commands, want two batches and the records", n)
+	if n := f.store.DB().Applied() - before; n != 4 {
+		t.Errorf("%d commands, want the node's record, two batches and their listings", n)
 	}
 	f.command("r")
 	if skipped := f.load("A", change.Edited, "s=1", "r=1").Skipped; len(skipped) != 1 {
