@@ -85,13 +85,17 @@ func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
 // isHelper reports whether a member of the default export belongs to the implementation of a Worker, as errorHandler
 // of a Hono application does.
 func (b *bundleArg) isHelper(name string) bool {
-	position, helper := b.vm.prog.Helpers[name]
+	found, helper := b.vm.prog.Helpers[name]
 	for _, h := range b.vm.engine.hooks {
 		helper = helper && !(h.name == name && h.lenient) // Workers have scheduled, too, and fetch may call it
 	}
 	helper = helper && b.isWorker()
-	if helper && position != "" {
-		b.warn(position, "the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export", name)
+	if helper && found.InLiteral { // then only an instance of a class is known not to have that literal's member
+		proto := b.defaultExport().Prototype()
+		helper = proto != nil && proto.Prototype() != nil
+	}
+	if helper && (found.Position != "" || name != "errorHandler") { // any other hook may be a guard
+		b.warn(found.Position, "the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export", name)
 	}
 	return helper
 }
@@ -109,7 +113,7 @@ func (b *bundleArg) unexported(name string) goja.Value {
 	_, function := goja.AssertFunction(v)
 	switch exports := b.exportsHook(); {
 	case u.Foreign:
-		if function && !u.Used && !u.Hidden {
+		if function && !u.Used {
 			b.warn("", "%s is not a hook, because another file declares it; to run it, export it from this module", name)
 		}
 		return nil

@@ -19,7 +19,10 @@ export class App {
 	onError(f) { this.errorHandler = f; return this }
 	clone() { const c = new App(); c.errorHandler = this.errorHandler; return c }
 }
-export const requestModifier = Object(() => {})
+export const requestModifier = /* @__PURE__ */ Object(() => {})
+export const hooks = () => ({ requestModifier() {} })
+export class Runner { fetch() { this.requestModifier() } requestModifier() {} }
+export class Bound { constructor() { this.requestModifier = this.requestModifier.bind(this) } fetch() {} requestModifier() {} }
 export const install = () => { globalThis.requestHandler = () => {} }`
 		app = "import { App } from 'lib'\n"
 	)
@@ -47,10 +50,20 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 		"plain script":       {guard + "function requestHandler() { requestModifier() }", "requestHandler requestModifier", "?"},
 		"imported":           {"import { requestModifier } from 'lib'\nexport default { fetch: () => requestModifier() }", "fetch", ""},
 		"re-exported":        {"export { requestModifier } from 'lib'", "requestModifier", ""},
-		"imported global":    {"import { install } from 'lib'\ninstall() // requestHandler" + worker, "fetch", "?"},
+		"imported global":    {"import { install } from 'lib'\ninstall() // requestHandler" + worker, "fetch", dropped},
 		"framework":          {app + "export default new App().onError(() => 2)", "fetch", "?"},
 		"spread framework":   {app + "export default { ...new App() }", "fetch", "?"},
 		"beside a framework": {app + "export default { fetch: new App().fetch, errorHandler() {} }", "fetch errorHandler", ""},
+		"logged guard":       {guard + "console.log(requestModifier)" + worker, "fetch requestModifier", kept},
+		"tested guard":       {guard + "if (requestModifier) Object(requestModifier && requestModifier !== null)" + worker, "fetch requestModifier", kept},
+		"inspected member":   {"export default { requestModifier() {}, fetch() { return typeof this.requestModifier } }", "fetch requestModifier", ""},
+		"bound member":       {"import { Bound } from 'lib'\nexport default new Bound()", "fetch requestModifier", "?"},
+		"spread guard":       {"import { hooks, Runner } from 'lib'\nexport default { ...hooks(), fetch: () => new Runner() }", "fetch requestModifier", ""},
+		"package's method":   {"import { Runner } from 'lib'\nexport default new Runner()", "fetch", "the member requestModifier " + dropped},
+		"only imported":      {"import { requestModifier } from 'lib'\nconsole.log(requestModifier)" + worker, "fetch", dropped},
+		"unrelated literal":  {app + "const own = { errorHandler() {} }\nexport default new App().onError(own.errorHandler)", "fetch", "?"},
+		"optional call":      {"function requestHandler() {}\nexport default { fetch: () => requestHandler?.() }", "fetch", dropped},
+		"optional method":    {"export default { requestHandler() {}, fetch() { this.requestHandler?.() } }", "fetch", dropped},
 		"hides fetch":        {"export function requestHandler() {}" + worker, "requestHandler", "does not call fetch"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -7,20 +7,29 @@ func TestUnusedMembersOfNamespaces(t *testing.T) {
 	files := map[string]string{
 		"node_modules/p/package.json": "{}",
 		"node_modules/p/index.js":     `export * as z from "./z"`,
-		"node_modules/p/z.js":         `export * as locales from "./all"; export function one() { return 1 } export function self() { return this.two } export const two = 2`,
-		"node_modules/p/all.js":       `export { default as de } from "./de"`,
-		"node_modules/p/de.js":        `export default function () { return /de/ }`,
+		"node_modules/p/z.js": `export * as locales from "./all"; export function one() { return 1 } export function self() { return this.two } export const two = 2
+export function get(k) { switch (k) { default: if (k) { return (() => this[k])() } } }
+export function pick() { Object({ f() {} }); const { two } = this; return two }
+export const alias = get, arrow = () => 3
+export function inner() { return { get n() { return Object.keys(this) } }.n }`,
+		"node_modules/p/all.js": `export { default as de } from "./de"`,
+		"node_modules/p/de.js":  `export default function () { return /de/ }`,
 	}
 	for _, tt := range []struct {
 		code, want string
 		locales    bool
 	}{
 		{"z.one() + z.one.name", "1one", false},
-		{"z.self()", "2", false},
+		{"z.arrow() + z.inner()", "3n", false},
+		{"z.self()", "2", true},
+		{"z.get('two')", "2", true},
+		{"z.get`two`", "2", true},
+		{"z.pick?.()", "2", true},
+		{"z.alias('two')", "2", true},
 		{"z.one() + String.raw`" + text + "`", "1" + text, false},
 		{"`${z.locales.de()}` + z.locales.de.name", "/de/default", true},
-		{"Object.keys(z)", "locales,one,self,two", true},
-		{"Object.keys({ ...z })", "locales,one,self,two", true},
+		{"Object.keys(z).length", "9", true},
+		{"Object.keys({ ...z }).length", "9", true},
 		{"z[String('one')]()", "1", true},
 		{"z?.one()", "1", true},
 		{"z.hasOwnProperty('one')", "true", true},

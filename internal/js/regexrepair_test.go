@@ -16,6 +16,9 @@ func TestPatternsOfEarlierReleases(t *testing.T) {
 		{`/\101\x\8/u`, "Ax8", "A", `\101 is not valid`},
 		{`/\p{Hyphen}/u`, "-", "a", `\p{Hyphen} is not valid`},
 		{`/^[[:digit:]*+]$/`, "7", "d", "POSIX"},
+		{`/(?=a)(?#note)a/`, "a", "b", "(?#"},
+		{`/(?!c)(?>a+)[ab]/`, "aab", "aa", "(?>"},
+		{`/(?=.)(a)?(?(1)b|c)/`, "ab", "b", "(?("},
 		{`/[[:punct:]]/`, "p]", "!", "POSIX"},
 		{`/[^*][$*]\$*(a)\1(?=b)/u`, "a$aab", "a", ""},
 	} {
@@ -28,5 +31,13 @@ func TestPatternsOfEarlierReleases(t *testing.T) {
 				t.Errorf("%s: warnings %q", src.Code, got)
 			}
 		}
+	}
+}
+
+func TestPatternBuiltAtRunTimeWarns(t *testing.T) {
+	e := newTestEngine()
+	src := ts(`export const requestHandler = () => RegExp(String("a") + "\\z").source`)
+	if res := call(t, e, unhurried, src); res.err != nil || !res.vm.prog.regexes.warned.Load() {
+		t.Errorf("no warning; error %v", res.err)
 	}
 }

@@ -50,9 +50,7 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 	if err != nil {
 		vm.Throw(&SyntaxError{Message: "Invalid regular expression: /" + w.Source + "/" + w.Flags + ": " + err.Error()})
 	}
-	if translated != source || strings.Contains(source, "[:") {
-		vm.warnOfPattern(w)
-	}
+	vm.warnOfPattern(w)
 	if translated != source || flagsLeft != w.Flags {
 		vm.showWritten()
 		call.Arguments = []goja.Value{vm.rt.ToValue(translated), vm.rt.ToValue(flagsLeft)}

@@ -59,9 +59,8 @@ type Script struct {
 	ESModule bool
 	// Unexported describes the variables with the names of hooks.
 	Unexported map[string]Unexported
-	// Helpers are the names of hooks that a class or an object uses for members that it calls itself. Each has its
-	// position, unless that is in a package.
-	Helpers map[string]string
+	// Helpers are the names of hooks that a class or an object uses for members that it calls itself.
+	Helpers map[string]Helper
 	// Findings cover the code that can run; see also [Script.Lint].
 	Findings Findings
 

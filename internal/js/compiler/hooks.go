@@ -1,6 +1,7 @@
 package compiler
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -17,12 +18,18 @@ type Unexported struct {
 	Position string
 	// Foreign is true unless the entry's own file declares it.
 	Foreign bool
-	// Hidden is true if a package declares it.
-	Hidden bool
 	// Used is true if other code calls it or passes it on.
 	Used bool
 	// Bundled is true if it is among the exports all the same, because package npm had to keep it.
 	Bundled bool
+}
+
+// Helper describes a member that has the name of a hook, and that its own class or object calls.
+type Helper struct {
+	// Position is that of the class or object, if the author can edit that.
+	Position string
+	// InLiteral is true if some object literal has such a member too, and does not call it.
+	InLiteral bool
 }
 
 // span is a range of the bundle.
@@ -47,9 +54,11 @@ type hookFinder struct {
 	uses        map[string][]file.Idx
 	imports     map[string][]file.Idx // x.name, which is how esbuild reads an import from a CommonJS module
 
-	classes   []span                // that enclose the current node
-	owners    map[string][]span     // the classes and objects that define a member
-	selfReads map[string][]file.Idx // this.name
+	classes   []span                    // that enclose the current node
+	owners    map[string][]span         // the classes and objects that define a member
+	literals  map[span]bool             // the owners that are object literals
+	selfReads map[string][]file.Idx     // this.name
+	assigned  map[unistring.String]span // the latest assignment to a member
 }
 
 // findHooks sets the fields that tell the author's hooks from other functions with their names.
@@ -57,16 +66,17 @@ func (p *Script) findHooks(t *tree, hooks []string) {
 	f := &hookFinder{
 		tree: t, hooks: hooks, ignored: map[ast.Expression]bool{}, definitions: map[string][]span{},
 		uses: map[string][]file.Idx{}, imports: map[string][]file.Idx{}, owners: map[string][]span{}, selfReads: map[string][]file.Idx{},
+		literals: map[span]bool{}, assigned: map[unistring.String]span{},
 	}
 	walk(t.Program, f.visit)
 	_, wrapped := f.exported["default"].(*ast.DotExpression)
-	p.ESModule, p.Unexported, p.Helpers = !wrapped, map[string]Unexported{}, map[string]string{}
+	p.ESModule, p.Unexported, p.Helpers = !wrapped, map[string]Unexported{}, map[string]Helper{}
 	for _, name := range hooks {
 		if u, ok := f.unexported(name); ok {
 			p.Unexported[name] = u
 		}
-		if position, ok := f.helper(name); ok {
-			p.Helpers[name] = position
+		if h, ok := f.helper(name); ok {
+			p.Helpers[name] = h
 		}
 	}
 }
@@ -87,9 +97,15 @@ func (f *hookFinder) use(in map[string][]file.Idx, id *ast.Identifier, e ast.Exp
 	}
 }
 
-func (f *hookFinder) ignore(e ast.Expression) {
-	if id, ok := e.(*ast.Identifier); ok && f.relevant(id.Name) {
-		f.ignored[e] = true
+func (f *hookFinder) ignore(operands ...ast.Expression) {
+	for _, e := range operands {
+		id, _ := e.(*ast.Identifier)
+		if dot, ok := e.(*ast.DotExpression); ok {
+			id = &dot.Identifier
+		}
+		if id != nil && f.relevant(id.Name) {
+			f.ignored[e] = true
+		}
 	}
 }
 
@@ -119,22 +135,26 @@ func (f *hookFinder) visit(node any) {
 		f.assignment(n)
 	case *ast.UnaryExpression: // such as typeof
 		f.ignore(n.Operand)
-	case *ast.DotExpression:
-		if name := n.Identifier.Name; name != "call" && name != "apply" && name != "bind" {
+	case *ast.IfStatement:
+		f.ignore(n.Test)
+	case *ast.ConditionalExpression:
+		f.ignore(n.Test)
+	case *ast.BinaryExpression:
+		if n.Operator == jstoken.LOGICAL_AND {
 			f.ignore(n.Left)
+		} else if n.Operator != jstoken.LOGICAL_OR && n.Operator != jstoken.COALESCE {
+			f.ignore(n.Left, n.Right)
 		}
-		if _, ok := n.Left.(*ast.ThisExpression); ok {
-			f.use(f.selfReads, &n.Identifier, n)
-		} else if isGlobalObject(n.Left) {
-			f.use(f.uses, &n.Identifier, n)
-		} else {
-			f.use(f.imports, &n.Identifier, n)
-		}
+	case *ast.DotExpression:
+		f.read(n)
 	case *ast.CallExpression:
 		f.call(n)
 	case *ast.ObjectLiteral:
 		for _, property := range n.Value {
-			f.record(f.owners, memberName(property), n)
+			if name := memberName(property); f.relevant(name) {
+				f.record(f.owners, name, n)
+				f.literals[spanOf(n)] = true
+			}
 		}
 	case *ast.ClassLiteral:
 		f.leaveClasses(n.Idx0())
@@ -142,6 +162,21 @@ func (f *hookFinder) visit(node any) {
 		for _, element := range n.Body {
 			f.record(f.owners, memberName(element), n)
 		}
+	}
+}
+
+func (f *hookFinder) read(n *ast.DotExpression) {
+	name := n.Identifier.Name
+	if name != "call" && name != "apply" && name != "bind" {
+		f.ignore(n.Left)
+	}
+	switch _, self := n.Left.(*ast.ThisExpression); {
+	case isGlobalObject(n.Left):
+		f.use(f.uses, &n.Identifier, n)
+	case !self:
+		f.use(f.imports, &n.Identifier, n)
+	case !f.assigned[name].has(n.Identifier.Idx): // this.hook = this.hook.bind(this) is part of its definition
+		f.use(f.selfReads, &n.Identifier, n)
 	}
 }
 
@@ -173,11 +208,14 @@ func (f *hookFinder) assignment(n *ast.AssignExpression) {
 	default:
 		f.leaveClasses(n.Idx0())
 		f.owners[string(name)] = append(f.owners[string(name)], append(f.classes, spanOf(n))[0])
-		f.ignored[n.Left] = n.Operator == jstoken.ASSIGN
+		f.ignored[n.Left], f.assigned[name] = true, spanOf(n)
 	}
 }
 
 func (f *hookFinder) call(n *ast.CallExpression) {
+	if method, ok := n.Callee.(*ast.DotExpression); ok && isNamed(method.Left, "console") {
+		f.ignore(n.ArgumentList...)
+	}
 	if len(n.ArgumentList) < 2 {
 		return
 	}
@@ -221,7 +259,6 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 	i := slices.IndexFunc(all, func(s span) bool { return u.Bundled || f.isOwn(s.from) })
 	if i < 0 {
 		u.Foreign, u.Used = len(all) > 0, len(f.uses[string(id.Name)]) > 0
-		u.Hidden = len(all) > 0 && f.editable(all[0].from) == ""
 		return u, true
 	}
 	u.Position = f.editable(all[i].from)
@@ -246,17 +283,19 @@ func (f *hookFinder) isOwn(at file.Idx) bool {
 	return !strings.Contains(name, packagesDir) && (f.original.file == "" || path.Base(name) == path.Base(f.original.file))
 }
 
-// helper reports whether a member with the name of a hook is only known as one that its own class or object calls.
-func (f *hookFinder) helper(name string) (position string, ok bool) {
+// helper reports whether a class or an object calls its own member with the name of a hook, unless the author also
+// defines that member in another class or by assignment.
+func (f *hookFinder) helper(name string) (h Helper, ok bool) {
 	reads := slices.Sorted(slices.Values(f.selfReads[name]))
 	for _, owner := range f.owners[name] {
-		if f.files[f.position(owner.from).Filename] == "" { // in a package
-			continue
+		switch i, _ := slices.BinarySearch(reads, owner.from); {
+		case i < len(reads) && owner.has(reads[i]):
+			h.Position = cmp.Or(f.editable(owner.from), h.Position)
+		case f.literals[owner]:
+			h.InLiteral = true
+		case f.files[f.position(owner.from).Filename] != "": // not in a package
+			return h, false
 		}
-		if i, _ := slices.BinarySearch(reads, owner.from); i == len(reads) || !owner.has(reads[i]) {
-			return "", false
-		}
-		position = f.editable(owner.from)
 	}
-	return position, len(reads) > 0
+	return h, len(reads) > 0
 }

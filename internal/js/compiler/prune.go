@@ -13,8 +13,8 @@ import (
 //	  object: () => object
 //	});
 //
-// If a stored bundle only ever writes z.name, the other members can go. So can the calls of __name that keep unused
-// functions alive. The compiler's own run of esbuild then drops their code.
+// If a stored bundle only ever writes z.name, and calls only functions that ignore this, the other members can go. So
+// can the calls of __name that keep unused functions alive. The compiler's own run of esbuild then drops their code.
 
 const (
 	exportHelper = "\nvar __export = (target, all) => {\n"
@@ -25,23 +25,28 @@ const (
 var (
 	exportCall   = regexp.MustCompile(`^__export\(([\w$]+), \{\n`)
 	exportMember = regexp.MustCompile(`^  ([\w$]+): \(\) => ([\w$]+),?\n`)
+	topFunction  = regexp.MustCompile(`^(?:async )?function\*? ([\w$]+)\(|^var ([\w$]+) = /\* @__PURE__ \*/ __name\((?:async )?\(`)
 	nameCall     = regexp.MustCompile(`^__name\(([\w$]+), "([\w$]+)"\);\n`)
 )
 
 // usage is how a bundle uses its names, whatever their scopes.
 type usage struct {
 	whole, partial map[string]int     // how often a name occurs without and with a dot after it
-	members        map[[2]string]bool // object.member
+	members        map[[2]string]bool // each object.member, and whether it is called
+	thisFree       map[string]bool    // the top-level functions that do not use this
 	calls          []int              // offsets of the top-level calls of __export and __name
 }
 
 // usageOf returns nil if the code can be tokenized in several ways.
 func usageOf(code string) *usage {
-	u := &usage{whole: map[string]int{}, partial: map[string]int{}, members: map[[2]string]bool{}}
+	u := &usage{whole: map[string]int{}, partial: map[string]int{}, members: map[[2]string]bool{}, thisFree: map[string]bool{}}
+	var in enclosing
 	for s := (scanner{src: code}); s.next() != tokEOF; {
 		if s.fork != nil {
 			return nil
 		}
+		constructs := in.previous == "new"
+		in.follow(&s, u.thisFree)
 		if !isWordByte(code[s.start]) {
 			continue
 		}
@@ -49,7 +54,8 @@ func usageOf(code string) *usage {
 		if rest, ok := strings.CutPrefix(code[s.pos:], "."); ok && rest != "" && isWordByte(rest[0]) {
 			member := scanner{src: rest}
 			member.next()
-			u.members[[2]string{name, rest[:member.pos]}] = true
+			key, after := [2]string{name, rest[:member.pos]}, strings.TrimPrefix(rest[member.pos:], "?.")
+			u.members[key] = u.members[key] || !constructs && strings.HasPrefix(after, "(") || strings.HasPrefix(after, "`")
 			u.partial[name]++
 			continue
 		}
@@ -59,6 +65,43 @@ func usageOf(code string) *usage {
 		}
 	}
 	return u
+}
+
+// enclosing tracks the function to which a token belongs.
+type enclosing struct {
+	function string   // the top-level function, or ""
+	nested   int      // the bracket depth of a function inside it that has its own this, or 0
+	previous string   // token
+	heads    []string // the tokens before the open parentheses
+	head     string   // the token before the parentheses that were closed last
+}
+
+// follow advances to the scanner's token, and updates [usage.thisFree].
+func (in *enclosing) follow(s *scanner, thisFree map[string]bool) {
+	text, depth := s.src[s.start:s.pos], len(s.control)
+	switch {
+	case depth < in.nested:
+		in.nested = 0
+	case depth == 0 && s.newline && isWordByte(text[0]):
+		line, _, _ := strings.Cut(s.src[s.start:], "\n")
+		in.function = ""
+		if m := topFunction.FindStringSubmatch(line); m != nil {
+			in.function = m[1] + m[2]
+			thisFree[in.function] = true
+		}
+	case in.nested > 0:
+	case text == "this":
+		delete(thisFree, in.function)
+	case text == "(":
+		in.heads = append(in.heads, in.previous)
+	case text == ")" && len(in.heads) > 0:
+		in.head, in.heads = in.heads[len(in.heads)-1], in.heads[:len(in.heads)-1]
+	case text == "{" && depth > 1 && in.previous == ")":
+		if !slices.Contains([]string{"if", "for", "await", "while", "with", "switch", "catch"}, in.head) {
+			in.nested = depth
+		}
+	}
+	in.previous = text
 }
 
 // pruneNamespaces blanks the lines of a bundle that only keep unused code alive. Positions do not change.
@@ -80,12 +123,9 @@ func pruneNamespaces(code string) string {
 				continue
 			}
 			u.whole[call[1]] = 0 // done
-			for at += len(call[0]); strings.HasPrefix(line(at), "  "); at += len(line(at)) {
-				m := exportMember.FindStringSubmatch(line(at))
-				if m != nil && !u.members[[2]string{call[1], m[1]}] && !u.members[[2]string{"this", m[1]}] {
-					blank(at)
-					u.whole[m[2]]--
-				}
+			for at, value := range u.unused(call[1], code, at+len(call[0])) {
+				blank(at)
+				u.whole[value]--
 			}
 		}
 	}
@@ -95,6 +135,27 @@ func pruneNamespaces(code string) string {
 		}
 	}
 	return string(out)
+}
+
+// unused returns the values of the members that nothing can read, by the offsets of their lines. The first is at at.
+func (u *usage) unused(object, code string, at int) map[int]string {
+	values := map[int]string{}
+	for line := range strings.Lines(code[at:]) {
+		if line == "});\n" {
+			break
+		}
+		m := exportMember.FindStringSubmatch(line)
+		if m == nil {
+			return nil
+		}
+		if called, read := u.members[[2]string{object, m[1]}]; !read {
+			values[at] = m[2]
+		} else if called && !u.thisFree[m[2]] {
+			return nil
+		}
+		at += len(line)
+	}
+	return values
 }
 
 // reflects reports whether a method of Object.prototype can reveal the members of an object.

@@ -110,6 +110,7 @@ type translator struct {
 	out     strings.Builder
 	unicode bool // flag u or v
 	sets    bool // flag v
+	looked  bool // see extension
 
 	names  map[string]int // number of groups with each name
 	shared bool           // some groups share a name
@@ -131,6 +132,8 @@ func (t *translator) pattern() error {
 	seen := map[string]int{}
 	for t.pos < len(t.src) {
 		switch {
+		case t.extension():
+			t.take(len("(?"))
 		case t.surrogates():
 		case t.peek(`\k<`) && t.shared:
 			t.reference()

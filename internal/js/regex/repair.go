@@ -64,6 +64,9 @@ func rewrite(w Written, posix bool) (source, problem string) {
 	classes := 0
 	for t.pos < len(t.src) {
 		rest, assertion := t.src[t.pos:], -1
+		if classes == 0 && t.extension() {
+			problem = cmp.Or(problem, "the group "+rest[:3]+"…) is not valid JavaScript; rewrite the pattern without it")
+		}
 		c := t.next()
 		switch {
 		case c == "[" && (classes == 0 || w.Has('v')):
@@ -109,6 +112,13 @@ func rewrite(w Written, posix bool) (source, problem string) {
 		return w.Source, ""
 	}
 	return strings.Join(pieces, ""), problem
+}
+
+// extension reports whether a comment, an atomic group or a conditional begins here. Earlier releases accepted them
+// after a lookaround or a backreference. Call it at each position outside classes.
+func (t *translator) extension() bool {
+	t.looked = t.looked || t.peek("(?=") || t.peek("(?!") || t.peek("(?<=") || t.peek("(?<!") || t.peek(`\1`)
+	return t.looked && (t.peek("(?#") || t.peek("(?>") || t.peek("(?("))
 }
 
 // invalidEscape returns what the escape at the start of s means without the flag u, and its length, if it is invalid
