@@ -184,14 +184,14 @@ func TestLLMAborts(t *testing.T) {
 	}
 	g.put("route", "llm", llmRoute(with("llm", fields{"max_body": "1MiB"}), budget(2e9)))
 	_ = res.Body.Close()
-	const input = 23 // the request has 91 bytes
-	want := map[string]llmtest.Tokens{"a": {Input: input, Output: 63}}
+	const input = 13 // the messages have 52 bytes
+	want := map[string]llmtest.Tokens{"a": {Input: input, Output: 67}}
 	g.awaitUsage("ada", want)
 
 	if _, err := harness.Do(t.Context(), g.call(chatPath, "b", true, "cut")); err == nil {
 		t.Error("a stream that broke off ended normally")
 	}
-	want["b"] = llmtest.Tokens{Input: input, Output: 4}
+	want["b"] = llmtest.Tokens{Input: input, Output: 8}
 	g.awaitUsage("ada", want)
 
 	ctx, leave := context.WithCancel(t.Context())

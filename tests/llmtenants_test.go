@@ -44,6 +44,9 @@ func TestLLMIsolation(t *testing.T) {
 		}
 	}
 	g.wantText("the models", send("GET /v1/models"), `"data":[{"created":0,"id":"fast","object":"model","owned_by":"system"}]`)
+	withBody := g.call("/v1/models", "fast", false, "")
+	withBody.Method = http.MethodGet
+	g.wantText("the models, with a body", g.do(withBody).String(), " 400 ")
 	g.wantText("one model", send("GET /v1/models/fast", "Anthropic-Version", "1"), `"display_name":"fast"`)
 	g.wantText("another model", send("GET /v1/models/slow"), " 404 ")
 	g.wantText("the models without a key", send("GET /v1/models", "X-Api-Key", ""), " 401 ")
@@ -61,6 +64,41 @@ func TestLLMIsolation(t *testing.T) {
 	if got := g.cli("route", "create", "narrow", "paths=/narrow/messages", "service=spare", use); strings.Contains(got, "lets through") || strings.Contains(got, "retryOn") {
 		t.Error(got)
 	}
+}
+
+// TestLLMCredentials: no provider gets a credential of the client, whether it is an entry of models or a mirror.
+func TestLLMCredentials(t *testing.T) {
+	t.Parallel()
+	g, seen := startLLM(t), make(chan string, 8)
+	provider := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen <- fmt.Sprint(r.URL, r.Header) }))
+	t.Cleanup(provider.Close)
+	g.service("main", fields{"credential": fields{"secret": "main"}}, provider.URL)
+	g.service("spare", nil, provider.URL)
+	g.put("route", "llm", llmRoute(with("mirror", fields{"service": "spare"}), with("caddy", "uri query +api_key own"),
+		with("llm", fields{"models": fields{"paid": []fields{{}}, "free": []fields{{"service": "spare"}}}})))
+	check := func(model, query string, header ...string) {
+		t.Helper()
+		r := g.call(chatPath+query, model, false, "")
+		for _, name := range header {
+			r.Header.Set(name, "a=key-of-a-site")
+		}
+		r.Header.Set("Referer", "https://example.com/?k="+r.Header.Get("X-Api-Key"))
+		r.Header.Set("Idempotency-Key", "once")
+		if got := g.do(r); got.Status != http.StatusOK {
+			t.Fatal(got)
+		}
+		for range 2 {
+			got := <-seen
+			if g.wantText(model, got, "api_key=own", "api-version=1", "once"); strings.Contains(got, "key-of-") {
+				t.Errorf("%s: %s", model, got)
+			}
+		}
+	}
+	for _, model := range []string{"paid", "free"} {
+		check(model, "?key=key-of-a-page&api-version=1", "Cookie", "Api-Key", "Cf-Access-Jwt-Assertion", "X-Forwarded-Access-Token")
+	}
+	g.service("main", nil, provider.URL)
+	check("paid", "?api-version=1", "Cookie")
 }
 
 // TestLLMServiceBudgets: the budget of a service limits and counts what that service serves, wherever llm is listed.
@@ -83,6 +121,9 @@ func TestLLMServiceBudgets(t *testing.T) {
 	g.service("main", fields{"credential": fields{"secret": "main"}, "use": []fields{limit("1h"), llm}}, g.main.URL)
 	expect("free", 200, 200)
 	expect("paid", 200, 429)
+	list := g.call("/v1/models", "", false, "")
+	list.Method, list.Body = http.MethodGet, nil
+	g.wantText("the models", g.do(list).String(), `"id":"free"`)
 	expect("free", 200)
 	g.put("route", "llm", llmRoute())
 	expect("paid", 429)

@@ -24,6 +24,16 @@ func Observe(r *http.Request, o Observer) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), observersKey{}, append(slices.Clip(others), o)))
 }
 
+// Prepare returns r with a function that changes the request to be proxied, before any observer can copy it.
+func Prepare(r *http.Request, change func(*http.Request)) *http.Request {
+	others, _ := r.Context().Value(observersKey{}).([]Observer)
+	first := func(_ Copier, out *http.Request) func() {
+		change(out)
+		return func() {}
+	}
+	return r.WithContext(context.WithValue(r.Context(), observersKey{}, append([]Observer{first}, others...)))
+}
+
 // forward proxies a request of a route, and calls its observers.
 func (g *Gateway) forward(w http.ResponseWriter, r *http.Request, p *Route, x *upstream.Exchange, fw upstream.Forwarder) error {
 	var observers []Observer

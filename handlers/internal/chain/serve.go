@@ -59,7 +59,7 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 	}
 	if c.reportsUsage {
 		extra := state.Extra()
-		if extra.Sent, extra.Credentials = r.Header.Clone(), c.credentials; m.Route.Service != nil {
+		if extra.Sent, extra.SentQuery, extra.Credentials = r.Header.Clone(), r.URL.RawQuery, c.credentials; m.Route.Service != nil {
 			extra.RouteService = m.Route.Service.Resource
 		}
 	}

@@ -15,43 +15,64 @@ import (
 // Credentials are the headers and query parameters from which the steps of a chain read credentials.
 type Credentials struct{ Headers, Params []string }
 
-// keyHeaders are where the SDKs of providers put a key.
-var keyHeaders = []string{"Authorization", "X-Api-Key", "Api-Key", "X-Goog-Api-Key"}
+// credentialEndings are those of headers and query parameters such as X-Goog-Api-Key, Cf-Access-Jwt-Assertion and
+// access_token. otherEndings are the exceptions.
+var (
+	credentialEndings = []string{"authorization", "auth", "key", "token", "jwt", "assertion", "oidc-data", "secret", "password"}
+	otherEndings      = []string{"idempotency-key", "cache-key", "pagetoken", "page_token"}
+)
+
+// namesCredential reports whether a name is one of known, or ends like that of a credential.
+func namesCredential(name string, known []string) bool {
+	name = strings.ToLower(name)
+	ends := func(ending string) bool { return strings.HasSuffix(name, ending) }
+	return slices.ContainsFunc(known, func(other string) bool { return strings.EqualFold(name, other) }) ||
+		slices.ContainsFunc(credentialEndings, ends) && !slices.ContainsFunc(otherEndings, ends)
+}
 
 // WithholdCredentials removes the client's credentials from a request that is about to be proxied, and leaves what steps and
-// hooks have set. If the service has no credential, the client's key passes, because it can only be meant for the provider.
-// user is the ID of the authenticated user, or "". It replaces the header and the URL of r.
+// hooks have set. If neither its service nor the route's has a credential, clients bring their own keys for the provider, so
+// only the credential for the gateway is removed. user is the ID of the authenticated user, or "". It replaces the header and
+// the URL of r.
 func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	service := cmp.Or(StateOf(r).Extra().target, e.RouteService) // the detached request of a cache has no target
+	shared := service.Credential != nil || e.RouteService != nil && e.RouteService.Credential != nil
+	logins := e.logins(StateOf(r), user)
+	withheld := func(name, value string, known []string) bool {
+		return shared && namesCredential(name, known) || slices.ContainsFunc(logins, func(login string) bool { return strings.Contains(value, login) })
+	}
 	r.Header = r.Header.Clone()
 	e.withholdCookies(r.Header, service)
-	var headers, params []string
-	if service.Credential != nil {
-		headers, params = slices.Concat(keyHeaders, e.Credentials.Headers), e.Credentials.Params
-	} else if loggedIn(r, user) {
-		headers = []string{"Authorization"}
-	}
-	for _, name := range headers {
-		if slices.Contains(e.Sent.Values(name), r.Header.Get(name)) {
+	for name, sent := range e.Sent {
+		if value := r.Header.Get(name); slices.Contains(sent, value) && withheld(name, value, e.Credentials.Headers) {
 			r.Header.Del(name)
 		}
 	}
-	if params != nil {
+	if e.SentQuery != "" {
+		sent, _ := url.ParseQuery(e.SentQuery) // a malformed pair has no usable key
 		r.URL = new(*r.URL)
 		r.URL.RawQuery = strings.Join(slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
-			name, _, _ := strings.Cut(pair, "=")
+			name, value, _ := strings.Cut(pair, "=")
 			name, _ = url.QueryUnescape(name)
-			return slices.Contains(params, name)
+			value, _ = url.QueryUnescape(value)
+			return withheld(name, value, e.Credentials.Params) && (sent.Get(name) == value || len(sent[name]) > 1)
 		}), "&")
 	}
 }
 
-// loggedIn reports whether Authorization has a JWT or a password for the gateway.
-func loggedIn(r *http.Request, user string) bool {
-	if name, _, basic := r.BasicAuth(); basic {
-		return user != "" && name == user
+// logins returns the key, and the JWT or password, that the client has sent for the gateway.
+func (e *Extra) logins(s *State, user string) (all []string) {
+	if s.Removed != nil {
+		all = append(all, s.Removed.Value)
 	}
-	return (user != "" || StateOf(r).verified != 0) && strings.Contains(r.Header.Get("Authorization"), " eyJ")
+	_, token, _ := strings.Cut(e.Sent.Get("Authorization"), " ")
+	token = strings.TrimSpace(token)
+	name, _, _ := (&http.Request{Header: e.Sent}).BasicAuth()
+	jwt := strings.HasPrefix(token, "e") && strings.Count(token, ".") >= 2 // base64 of a JSON object
+	if user != "" && name == user || jwt && (user != "" || s.verified != 0) {
+		all = append(all, token)
+	}
+	return all
 }
 
 // withholdCookies removes the client's cookies, except that of the service's load balancer.

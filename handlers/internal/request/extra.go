@@ -22,6 +22,7 @@ type Extra struct {
 	Admitted func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
 	// These are set if a step reports usage.
 	Sent         http.Header // before the first step
+	SentQuery    string
 	Credentials  Credentials
 	RouteService *resource.Service // may be nil
 

@@ -46,6 +46,14 @@ func (c *counts) read(doc gjson.Result) {
 	}
 }
 
+// addOutput adds the output of an event to the estimate.
+func (c *counts) addOutput(size int) {
+	if size > 0 {
+		c.streamed += max(size, bytesPerToken) // at least one token
+		c.estimate = tokens(messageMarkup + c.streamed)
+	}
+}
+
 func bounded(n float64) int {
 	if n > 0 { // and not NaN
 		return int(min(n, policy.MaxUsage))

@@ -1,6 +1,10 @@
 package llm
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/tidwall/gjson"
+)
 
 const (
 	// bytesPerToken is the average for English text.
@@ -10,6 +14,10 @@ const (
 	maxEncoded = 8 << 10
 	// mediaRatio is how many bytes of base64 in a stream count as one of text. A second of audio is then 20 tokens.
 	mediaRatio = 800
+	// encryptedRatio is the same for encrypted reasoning and compaction, after an envelope of about envelopeSize bytes.
+	encryptedRatio, envelopeSize = 3, 800
+	// Providers charge for the markup around a message and around a tool call, which they do not send.
+	messageMarkup, callMarkup = 4 * bytesPerToken, 16 * bytesPerToken
 )
 
 // tokens estimates the tokens of some bytes of text.
@@ -30,6 +38,18 @@ func (e *estimator) add(p []byte) int {
 	return tokens(e.size)
 }
 
+// estimateInput estimates the tokens of a request body. Its options would outweigh a short prompt.
+func estimateInput(body []byte, root gjson.Result) int {
+	var e estimator
+	root.ForEach(func(key, value gjson.Result) bool {
+		if (value.Type == gjson.String || value.Type == gjson.JSON) && key.Str != "model" && key.Str != "stream_options" && key.Str != "include" {
+			e.add(body[value.Index:][:len(value.Raw)])
+		}
+		return true
+	})
+	return max(tokens(e.size), 1)
+}
+
 // eventSize returns the size of the output in a server-sent event.
 func eventSize(event []byte) int {
 	delta := valueOf(event, `delta"`)
@@ -40,6 +60,25 @@ func eventSize(event []byte) int {
 		return len(delta) / mediaRatio
 	}
 	return outputSize(delta)
+}
+
+// blockSize returns the size of the output in an event without a delta.
+func blockSize(event gjson.Result) int {
+	switch event.Get("type").Str {
+	case "content_block_start": // Messages
+		if event.Get("content_block.name").Exists() {
+			return 2 * callMarkup
+		}
+		return len(event.Get("content_block.data").Raw) / encryptedRatio
+	case "response.output_item.done": // Responses
+		if first(event, "item.name", "item.arguments", "item.action", "item.queries").Exists() {
+			return callMarkup
+		}
+		if !event.Get("item.summary.0").Exists() { // which has been counted in its place
+			return max(len(event.Get("item.encrypted_content").Raw)-envelopeSize, 0) / encryptedRatio
+		}
+	}
+	return 0
 }
 
 // outputSize returns the size of what the model has generated in the JSON value at the start of p. It is much faster than
@@ -85,15 +124,33 @@ func outputSize(p []byte) (size int) {
 // stringSize returns what the string value of a member counts as.
 func stringSize(name, value []byte) int {
 	switch string(name) {
+	case "name":
+		return len(value) + min(len(value), 1)*callMarkup/2
 	case "", "content", "text", "response", "refusal", "transcript", "thinking", "reasoning", "reasoning_content", "reasoning_text",
-		"name", "arguments", "partial_json", "input", "tool_plan":
+		"arguments", "partial_json", "input", "tool_plan":
 		if len(value) > maxEncoded {
 			return new(estimator).add(value) * bytesPerToken
 		}
-		if bytes.IndexByte(value, '\\') >= 0 { // an escape has six bytes for two or three of UTF-8
-			return max(len(value)-3*bytes.Count(value, []byte(`\u`))-bytes.Count(value, []byte(`\u0`)), len(value)/3)
-		}
-		return len(value)
+		return textSize(value)
 	}
 	return len(value) / mediaRatio
+}
+
+// textSize returns the size of English text with as many tokens as the content of a JSON string.
+func textSize(p []byte) (size int) {
+	for i := 0; i < len(p); i++ {
+		switch c := p[i]; {
+		case c == '\\' && bytes.HasPrefix(p[i:], []byte(`\u0`)): // as in UTF-8
+			size, i = size+2, i+5
+		case c == '\\' && bytes.HasPrefix(p[i:], []byte(`\u`)):
+			size, i = size+3, i+5
+		case c == '\\':
+			size, i = size+2, i+1
+		case '!' <= c && c <= '@': // digits and punctuation make short tokens
+			size += 3
+		default:
+			size++
+		}
+	}
+	return size
 }

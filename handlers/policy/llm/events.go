@@ -95,8 +95,8 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	}
 	size := sizeOf(event)
 	if size > 0 {
-		c.streamed += max(size, bytesPerToken) // an event has at least one token
-		c.estimate, c.final, c.failed = tokens(c.streamed), false, false
+		c.addOutput(size)
+		c.final, c.failed = false, false
 	}
 	c.ending = !c.final && (size == 0 && c.estimate > 0 || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
 	if size > 0 && !has(event, `usage"`) && (!e.lines || !has(event, `eval_count"`)) { // nearly all events
@@ -115,6 +115,7 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 		data = event
 	}
 	root := gjson.ParseBytes(data)
+	c.addOutput(blockSize(root))
 	c.read(root)
 	c.ending = c.ending && !c.final
 	choices := root.Get("choices")

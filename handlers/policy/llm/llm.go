@@ -85,10 +85,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 		return err
 	}
 	defer func() { extra.Admitted = nil }()
-	r = gateway.Observe(r, func(_ gateway.Copier, out *http.Request) func() {
-		extra.WithholdCredentials(out, policy.User(out))
-		return func() {}
-	})
+	r = gateway.Prepare(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
 	if c != nil {
 		return l.serve(w, r, next, c)
 	}

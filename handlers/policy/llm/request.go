@@ -74,6 +74,9 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	if err != nil || len(body) == 0 && r.Method != http.MethodPost {
 		return nil, err
 	}
+	if kind == llmapi.Models { // as a call, it would get the list of the provider
+		return nil, invalid("A request for the list of models must not have a body.")
+	}
 	root := gjson.ParseBytes(body)
 	if !json.Valid(body) || !root.IsObject() { // unlike gjson, encoding/json bounds the depth
 		return nil, invalid("The request body must be a JSON object.")
@@ -92,7 +95,7 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	case background.Type != gjson.Null && background.Type != gjson.False:
 		return nil, invalid("This gateway cannot count the tokens of a background response. Remove background.")
 	}
-	c := &call{kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), estimate: new(estimator).add(body)}
+	c := &call{kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), estimate: estimateInput(body, root)}
 	c.reservation = c.mostTokens(top[7].Float(), max(top[8].Float(), top[9].Float(), top[10].Float()))
 	switch {
 	case !c.findModels(root, false, 0):

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -132,6 +133,10 @@ func TestOptions(t *testing.T) {
 }
 
 func TestEstimateInput(t *testing.T) {
+	const short = ` { "model": "a-long-name", "stream": true, "stream_options": {"include_usage": true}, "input" : "Say hello."}`
+	if got := estimateInput([]byte(short), gjson.Parse(short)); got != 3 {
+		t.Errorf("a short prompt has %d tokens, want 3", got)
+	}
 	for name, tt := range map[string]struct {
 		body string
 		want int

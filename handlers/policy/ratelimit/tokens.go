@@ -78,10 +78,11 @@ func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next cad
 	}
 	// A later llm may choose another service. If not, its reservation fails.
 	chooses := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
-	if !d.Pass && (at.service() == "" || !slices.ContainsFunc(chain.Source.Steps[index:], chooses)) {
+	extra := state.Extra()
+	free := extra.Admitted != nil && r.ContentLength == 0 // such as the list of models, which has those of other services
+	if !d.Pass && (at.service() == "" || !free && !slices.ContainsFunc(chain.Source.Steps[index:], chooses)) {
 		return reject(d)
 	}
-	extra := state.Extra()
 	state.Limited, extra.Budgets = false, append(extra.Budgets, request.Budget{Limiter: l.env.Limiter, Claim: claim, Service: at.service(), Reject: reject})
 	return next.ServeHTTP(w, r)
 }
