@@ -79,6 +79,12 @@ func TestWorkers(t *testing.T) {
 			}
 		}
 	}
+	t.Run("WebSocket/shared", func(t *testing.T) {
+		c := newWorkerClient(t, g.Site+"/plain/socketShared", false)
+		if first, second := c.get(), c.get(); first != "200 sent" || second != first {
+			t.Errorf("got %q, then %q", first, second)
+		}
+	})
 	t.Run("WebSocket/service", func(t *testing.T) {
 		for kind, route := range bodyRoutes {
 			c := newWorkerClient(t, g.Site+"/"+kind+"/socket", false)

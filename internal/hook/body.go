@@ -27,11 +27,11 @@ var ErrRequestBody = errors.New("the request's body cannot be read")
 
 var errBodySent = &js.TypeError{Message: "the request's body has already been passed on: read it in requestModifier first"}
 
-// PassBody is called before the request goes to an upstream or another handler, if a hook may follow. That hook must
-// not take the rest of the body for the whole, which without a length needs a record of the reads.
+// PassBody is called before the request goes to an upstream or another handler, if a hook may follow. That hook can
+// still read a small body, and must not take the rest of a large one for the whole.
 func (s *Scope) PassBody() {
-	if r := s.r; r.ContentLength < 0 && r.Body != nil && !s.body.loaded && !httpmsg.Connects(r) {
-		s.upload = newUpload(r.Body)
+	if r := s.r; r.ContentLength != 0 && r.ContentLength <= smallUpload && r.Body != nil && !s.body.loaded && !httpmsg.Connects(r) {
+		s.upload = newUpload(r)
 		r.Body = s.upload
 	}
 }
@@ -77,14 +77,34 @@ func (b *requestBody) read(f *frame) []byte {
 	return b.data
 }
 
+// load reads the body, which an upstream or the Request of a Worker may read too.
 func (b *requestBody) load(f *frame) {
+	r, u, limit := f.s.r, f.s.upload, f.s.info.MaxBody
+	if u == nil || f.hook != RequestHandler && !u.touched.Load() && u.work == nil {
+		b.receive(f)
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch data, whole := u.whole(); {
+	case f.hook == RequestHandler && !u.touched.Load():
+		defer func() { u.ReadCloser = r.Body }() // the Request reads what receive has put back
+		b.receive(f)
+	case !whole:
+		b.err = errBodySent
+	case limit > 0 && int64(len(data)) > limit:
+		b.err = tooLarge("request", limit)
+	default:
+		b.data = data
+		b.decode(f, r.Header, limit)
+	}
+}
+
+// receive reads the body from the client.
+func (b *requestBody) receive(f *frame) {
 	r := f.s.r
 	if r.Body == nil || r.Body == http.NoBody || httpmsg.Connects(r) {
 		b.loaded = true
-		return
-	}
-	if u := f.s.upload; u != nil && (u.touched.Load() || u.work != nil) {
-		b.err = errBodySent
 		return
 	}
 	limit := f.s.info.MaxBody

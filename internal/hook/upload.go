@@ -16,7 +16,8 @@ import (
 const (
 	// uploadPause is how long a client may send nothing before it is taken to wait for the response.
 	uploadPause = time.Second
-	// smallUpload is the size up to which the body of a rejected request is received for background work.
+	// smallUpload is the size up to which a body can be read a second time, and that of a rejected request is
+	// received for background work.
 	smallUpload = 64 << 10
 )
 
@@ -33,14 +34,16 @@ type upload struct {
 	reading bool         // a goroutine reads from the client
 	ahead   bytes.Buffer // received and not yet read
 	err     error        // follows ahead
+	size    int64        // -1 if unknown
+	seen    []byte       // what has been received, until that exceeds smallUpload
 
 	// Set by keep.
 	progress chan struct{} // receives when bytes have arrived
 	work     <-chan struct{}
 }
 
-func newUpload(body io.ReadCloser) *upload {
-	u := &upload{ReadCloser: body}
+func newUpload(r *http.Request) *upload {
+	u := &upload{ReadCloser: r.Body, size: r.ContentLength}
 	u.changed.L = &u.mu
 	return u
 }
@@ -75,13 +78,21 @@ func (u *upload) receive(p []byte) int {
 	if u.err != nil { // the server may have discarded bytes by now
 		return 0
 	}
-	u.err = err
+	if u.err = err; max(u.size, int64(len(u.seen))) <= smallUpload {
+		u.seen = append(u.seen, p[:min(n, smallUpload+1)]...)
+	}
 	u.arrived.Store(err != nil)
 	select {
 	case u.progress <- struct{}{}:
 	default:
 	}
 	return n
+}
+
+// whole returns the body if it is small and has arrived. u.mu is held.
+func (u *upload) whole() ([]byte, bool) {
+	n := int64(len(u.seen))
+	return u.seen, n <= smallUpload && (n == u.size || u.size < 0 && errors.Is(u.err, io.EOF))
 }
 
 // pending reports whether the client may still send. u may be nil.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
@@ -81,6 +82,7 @@ func (c *vmCache) keepJSON(v goja.Value) kept {
 func (k kept) value(c *vmCache) goja.Value {
 	switch k.kind {
 	case keptJSON:
+		js.CountBody(c.vm, len(k.data)) // an earlier hook may have read it
 		return native.ParseJSON(c.vm, k.data)
 	case keptBuffer:
 		return c.vm.ArrayBuffer(slices.Clone(k.data))

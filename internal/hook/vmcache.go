@@ -20,7 +20,8 @@ type vmCache struct {
 
 	ctx, request, response, upstream, query, record members
 
-	unused bool // warnUnused has logged its warning
+	leftovers int  // js.Leftovers when it was created
+	unused    bool // warnUnused has logged its warning
 
 	empty           goja.Value
 	queryProto      *goja.Object // adds Symbol.iterator, which dynamic objects cannot have themselves
@@ -29,14 +30,21 @@ type vmCache struct {
 
 type vmCacheKey struct{}
 
+// cacheOf returns the cache for a new request. Methods act on the running request even without their object, so they
+// are replaced when code of an earlier request may still hold them.
 func cacheOf(vm *js.VM) *vmCache {
-	return vm.Value(vmCacheKey{}, newVMCache).(*vmCache)
+	latest := vm.Value(vmCacheKey{}, func(vm *js.VM) any { return new(newVMCache(vm)) }).(**vmCache)
+	if old := *latest; old.leftovers != js.Leftovers(vm) {
+		*latest = newVMCache(vm)
+		(*latest).unused = old.unused
+	}
+	return *latest
 }
 
-func newVMCache(vm *js.VM) any {
+func newVMCache(vm *js.VM) *vmCache {
 	rt := vm.Runtime()
 	return &vmCache{
-		vm: vm, rt: rt,
+		vm: vm, rt: rt, leftovers: js.Leftovers(vm),
 		ctx:      members{Table: ctxMethods},
 		request:  members{Table: requestMethods},
 		response: members{Table: responseMethods},
@@ -50,7 +58,7 @@ func newVMCache(vm *js.VM) any {
 // current returns the frame of the running hook, and throws if there is none.
 func (c *vmCache) current() *frame {
 	f, ok := c.vm.Scope().(*frame)
-	if !ok || f.late.begun() {
+	if !ok || f.c != c || f.late.begun() {
 		c.vm.ThrowType("request is finished")
 	}
 	return f

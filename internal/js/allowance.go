@@ -57,12 +57,22 @@ func (s *slot) allow(size int64) {
 	}
 }
 
+// CountBody counts size bytes that reach the script indirectly as a buffered body, unless the call has buffered as much.
+func CountBody(vm *VM, size int) {
+	if b := vm.BodiesFor(int64(size)); b != nil {
+		if more := int64(size) - b.size.Load(); more > 0 {
+			vm.Buffered(int(more))
+		}
+	}
+}
+
 // ChunkReceived restarts the CPU limit for size bytes that a stream has read. They may have arrived while the script was
 // busy with earlier ones, so that it has not waited. It must be called on the event loop.
 func ChunkReceived(vm *VM, size int) {
 	vm.slot.leave()
 	vm.slot.enter()
 	vm.slot.chunks.Store(int64(size / bytesPerChunk))
+	vm.slot.streamed += size
 }
 
 // ChunkTransformed raises the CPU limit for a chunk that passes through a TransformStream.

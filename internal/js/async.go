@@ -21,22 +21,20 @@ var errAsync = &RangeError{fmt.Sprintf("more than %d concurrent operations: awai
 // ends first, the context is canceled and the VM retired. A rejection has the source position of the call to Async.
 // If the call already has too many pending operations, the promise is rejected at once.
 func Async[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) goja.Value {
-	return async(vm, (*VM).Pending, work, convert)
+	p, _ := Cancelable(vm, work, convert)
+	return p
 }
 
-// AsyncEvent is like [Async] for work that waits for an event; see [Subscribe].
-func AsyncEvent[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) goja.Value {
-	return async(vm, Subscribe, work, convert)
-}
-
-func async[T any](vm *VM, reserve func(*VM) func(func()), work func(context.Context) (T, error), convert func(*VM, T) goja.Value) goja.Value {
+// Cancelable is like [Async] for work that the script can cancel. The caller then stops the work and calls canceled,
+// after which the call may end without retiring the VM. A reason other than nil rejects the promise at once.
+func Cancelable[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) (_ goja.Value, canceled func(reason goja.Value)) {
 	p, resolve, reject := vm.NewPromise()
 	if vm.loop.pending >= maxAsync {
 		reject(vm.Error(errAsync))
-		return p
+		return p, func(goja.Value) {}
 	}
 	caller := vm.caller()
-	settle := reserve(vm)
+	settle, waive := vm.waivable()
 	ctx := vm.Context()
 	go func() {
 		v, err := recovered(ctx, work)
@@ -55,7 +53,11 @@ func async[T any](vm *VM, reserve func(*VM) func(func()), work func(context.Cont
 			resolve(out)
 		})
 	}()
-	return p
+	return p, func(reason goja.Value) {
+		if waive() && reason != nil {
+			reject(reason)
+		}
+	}
 }
 
 // recovered calls work and converts a panic to an error.

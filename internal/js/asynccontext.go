@@ -83,6 +83,7 @@ type callToken struct {
 
 // Grab returns the token of the running script.
 func (t *asyncTracker) Grab() any {
+	t.reactions++
 	var value goja.Value
 	if c := t.context; c != nil {
 		if c.marking {
@@ -102,7 +103,9 @@ func (t *asyncTracker) Grab() any {
 // Resumed is called before a reaction runs.
 func (t *asyncTracker) Resumed(token any) {
 	from, ok := token.(*callToken)
-	t.foreign = ok && from.call != t.call
+	if t.foreign = ok && from.call != t.call; ok && !t.foreign {
+		t.reactions--
+	}
 	switch c := t.context; {
 	case c == nil:
 	case !ok || t.foreign:

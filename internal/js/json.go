@@ -55,6 +55,7 @@ func (vm *VM) parseData(data []byte, lazyFrom int, borrowed bool) (v goja.Value,
 
 // parseJSON is JSON.parse without a reviver.
 func (vm *VM) parseJSON(text string) (v goja.Value, err error) {
+	CountBody(vm, min(len(text), vm.slot.streamed)) // the script may have collected it from a stream
 	vm.jsonWork(vm.grantJSON(len(text)), func() {
 		defer catchSyntax(&err)
 		p := jsonParser{vm: vm}

@@ -20,7 +20,7 @@ const (
 
 // Warnings about unfinished work. A pool logs each of them once.
 const (
-	warnCanceled = "a fetch or other operation was canceled because the hook ended first, and its VM was discarded: await it, or pass it to ctx.waitUntil"
+	warnCanceled = "a fetch or other operation was canceled because the hook ended first, and its VM was discarded: close or await it, or pass it to ctx.waitUntil"
 	warnTimer    = "a timer outlives its hook, so it runs only when its VM is used again: if it does more than change variables, pass a promise for it to ctx.waitUntil"
 	warnTimerIO  = "a timer that outlived its hook failed or needed a request, and its VM was discarded: clear it, or pass a promise for it to ctx.waitUntil"
 	warnTimers   = "too many timers outlived their hooks, and their VM was discarded: clear those that are no longer needed"
@@ -41,6 +41,12 @@ func (b betweenCalls) Shared() any {
 	return nil
 }
 
+// Retire discards the VM after its current use, because its variables may hold a failure that a new VM would not have.
+func Retire(vm *VM) { vm.retired = true }
+
+// Leftovers counts the calls that have left timers or promise reactions, which may run during a later call.
+func Leftovers(vm *VM) int { return vm.leftovers }
+
 // handOver decides what becomes of the unfinished work of a call that is ending.
 func (r *Run) handOver() {
 	vm := r.vm
@@ -53,6 +59,10 @@ func (r *Run) handOver() {
 		if vm.retired = true; r.err == nil {
 			vm.warning = warnCanceled
 		}
+	}
+	if vm.reactions > 0 || len(timers.list) > 0 {
+		vm.reactions = 0
+		vm.leftovers++
 	}
 	if len(timers.list) == 0 {
 		return

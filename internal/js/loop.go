@@ -21,7 +21,7 @@ type loop struct {
 	batch    []completion // taken from queue
 	head     int          // index of the next one in batch
 	pending  int          // reserved and not run yet
-	events   int          // those of pending that are from Subscribe
+	waived   int          // those of pending that the call may end without
 	reserved bool         // whether this call has reserved any
 	timers   timers
 }
@@ -61,18 +61,35 @@ func (vm *VM) Pending() (settle func(fn func())) {
 
 // Subscribe is like [VM.Pending] for an event that need not occur, so a call may end without it.
 func Subscribe(vm *VM) (settle func(fn func())) {
-	pending := vm.Pending()
-	vm.loop.events++
-	return func(fn func()) {
+	settle, waive := vm.waivable()
+	waive()
+	return settle
+}
+
+// waivable is like [VM.Pending]. waive lets the call end without the completion, and reports whether that was still needed.
+func (vm *VM) waivable() (settle func(fn func()), waive func() bool) {
+	l, pending, epoch, needed := &vm.loop, vm.Pending(), vm.loop.epoch, true
+	settle = func(fn func()) {
 		pending(func() {
-			vm.loop.events--
+			if !needed {
+				l.waived--
+			}
+			needed = false
 			fn()
 		})
+	}
+	return settle, func() bool {
+		if !needed || epoch != l.epoch {
+			return false
+		}
+		needed = false
+		l.waived++
+		return true
 	}
 }
 
 // busy reports whether an operation has yet to complete.
-func (l *loop) busy() bool { return l.pending > l.events }
+func (l *loop) busy() bool { return l.pending > l.waived }
 
 // nextTimers returns the queue whose first timer runs next. The timers of earlier calls do not disturb a call that waits
 // for an operation; any other call may be waiting for them.
@@ -153,7 +170,7 @@ func (l *loop) reset() {
 	default:
 	}
 	clear(l.batch)
-	l.batch, l.head, l.pending, l.events, l.reserved = l.batch[:0], 0, 0, 0, false
+	l.batch, l.head, l.pending, l.waived, l.reserved = l.batch[:0], 0, 0, 0, false
 }
 
 // WaitUntil is like [Run.Wait], but also returns when the run is about to block and enough returns true. It reports

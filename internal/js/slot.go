@@ -32,6 +32,7 @@ type slot struct {
 
 	buffered atomic.Int64 // bytes of bodies that the call has read; see allowance.go
 	chunks   atomic.Int64 // of streams, in this stretch
+	streamed int          // bytes that the streams of the call have received
 	growth   growth
 	measured bool // the heap was read when this stretch began
 }
@@ -48,6 +49,7 @@ func (s *slot) begin(ctx context.Context) {
 	s.dog.wake()
 	s.ctx, s.seen, s.growth = ctx, sighting{}, newGrowth(s.dog.baseline.Load())
 	s.buffered.Store(0)
+	s.streamed = 0
 }
 
 // enter marks the start of a stretch of script. Ticks miss most short stretches, so while the heap is larger than

@@ -31,6 +31,9 @@ type VM struct {
 	foreign bool   // whether a continuation of an earlier call is running
 	token   *callToken
 
+	reactions int // promise reactions of this call that have not run
+	leftovers int // see Leftovers
+
 	own       context.Context // derived from ctx on demand, with the time limit
 	cancel    context.CancelCauseFunc
 	deadline  *time.Timer // cancels own

@@ -10,6 +10,10 @@ func TestWarningsAboutWorkers(t *testing.T) {
 	for code, want := range map[string]string{
 		`ctx.passThroughOnException()`:                   "passThroughOnException does nothing",
 		`request.cf?.country`:                            "request.cf is undefined",
+		`ctx.req.raw.cf`:                                 "request.cf is undefined",
+		`({ cf: { cacheTtl: 5 } })`:                      "option cf of fetch is ignored",
+		`({ fetch() { setTimeout(ctx, 5) } })`:           "sets a timer",
+		`({ fetch() { ctx.id = setTimeout(ctx, 5) } })`:  "",
 		`response.webSocket`:                             "response.webSocket is undefined",
 		`({ headers: { "content-encoding": "br" } })`:    "br does not compress",
 		`response.headers.set("Content-Encoding", "br")`: "br does not compress",

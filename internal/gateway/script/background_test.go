@@ -54,7 +54,7 @@ func TestWaitUntil(t *testing.T) {
 		"returns its response": {code: `export const requestHandler = (ctx) => ctx.response().cookie("a", "b")`, want: "204 "},
 		"nobody waits": {
 			code: `export const requestModifier = () => { fetch(URL) }`, want: "200 next",
-			logs: []string{"a fetch or other operation was canceled because the hook ended first, and its VM was discarded: await it, or pass it to ctx.waitUntil"},
+			logs: []string{"a fetch or other operation was canceled because the hook ended first, and its VM was discarded: close or await it, or pass it to ctx.waitUntil"},
 		},
 	}
 	for name, tt := range tests {

@@ -3,11 +3,13 @@ package script_test
 import (
 	"bytes"
 	"compress/gzip"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -31,7 +33,7 @@ func record(t *testing.T, code string, r *http.Request, next script.Next) *httpt
 // A hook does not take what the next handler has left of the request body for all of it.
 func TestRequestBodyAfterNextHandler(t *testing.T) {
 	const code = `export const responseModifier = (ctx) => { try { return new Response(ctx.request().body) } catch (e) { return new Response(e.message) } }`
-	for read, want := range map[int64]string{0: "hello", 2: "already been passed on", 9: "already been passed on"} {
+	for read, want := range map[int64]string{0: "hello", 2: "already been passed on", 9: "hello"} {
 		for _, length := range []int64{5, -1} {
 			r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader("hello"))
 			r.ContentLength = length
@@ -73,6 +75,57 @@ func TestContentEncodingMatchesBody(t *testing.T) {
 			if string(got) != "hello" {
 				t.Errorf("%v, %s: got %q", at, body, got)
 			}
+		}
+	}
+}
+
+// A Worker has two ways to its body, and neither gives a part of it.
+func TestWorkerReadsBodyTwice(t *testing.T) {
+	const viaCtx, viaRequest = `ctx.request().body.length`, `(await request.text()).length`
+	for _, tt := range []struct {
+		first, second string
+		size          int64
+		want          string
+	}{{viaCtx, viaRequest, 70000, "70000,70000"}, {viaRequest, viaCtx, 5, "5,5"}, {viaRequest, viaCtx, 70000, "TypeError"}} {
+		code := fmt.Sprintf(`export default { async fetch(request, env, ctx) { try { return new Response([%s, %s].join()) } catch (e) { return new Response(e.name) } } }`, tt.first, tt.second)
+		for _, length := range []int64{tt.size, -1} {
+			r := httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(make([]byte, tt.size)))
+			r.ContentLength = length
+			if got := record(t, code, r, nil).Body.String(); got != tt.want {
+				t.Errorf("%+v, length %d: got %q", tt, length, got)
+			}
+		}
+	}
+}
+
+func TestFalseZstd(t *testing.T) {
+	for data, want := range map[string]string{"0, 1, 2, 200": "", "0x28, 0xb5, 0x2f, 0xfd": "zstd"} {
+		code := `export const requestHandler = () => new Response(Uint8Array.of(` + data + `), { headers: { "Content-Encoding": "zstd" } })`
+		if got := record(t, code, httptest.NewRequest(http.MethodGet, "/", nil), nil).Header().Get("Content-Encoding"); got != want {
+			t.Errorf("%s: got %q, want %q", data, got, want)
+		}
+	}
+}
+
+// JSON raises the CPU limit also if it has come through an earlier hook or a stream.
+func TestIndirectBodiesRaiseLimits(t *testing.T) {
+	for _, code := range []string{
+		`export const requestModifier = (ctx) => { ctx.set("body", ctx.request().readJson()) }, requestHandler = (ctx) => { ctx.get("body"); for (;;); }`,
+		`export default { async fetch({ body }) {
+			let text = "";
+			for await (const chunk of body) text += new TextDecoder().decode(chunk);
+			await new Promise((done) => setTimeout(done, 200)); // restarts the limit
+			JSON.parse(text);
+			for (;;);
+		} }`,
+	} {
+		site, err := trySite(t, js.Limits{CPU: 300 * time.Millisecond}, &resource.Module{Name: "main", Payload: []byte(code)})
+		if err == nil {
+			r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`["`+strings.Repeat("x", 17000)+`"]`))
+			err = site.Serve(httptest.NewRecorder(), r, "192.0.2.1", new(script.Record), nil)
+		}
+		if err == nil || !strings.Contains(err.Error(), "raised to") {
+			t.Errorf("%s: %v", code, err)
 		}
 	}
 }

@@ -26,6 +26,11 @@ import (
 type slowTokens struct{}
 
 func (slowTokens) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/events" { // one event, and no end
+		rest, w := io.Pipe()
+		context.AfterFunc(r.Context(), func() { w.CloseWithError(r.Context().Err()) })
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Got": {r.Host}}, Body: io.NopCloser(io.MultiReader(strings.NewReader("event"), rest)), ContentLength: -1, Request: r}, nil
+	}
 	select {
 	case <-time.After(20 * time.Millisecond):
 		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(strings.NewReader("token")), ContentLength: -1, Request: r}, nil
@@ -96,7 +101,9 @@ func TestNoRequestHarmsTheNext(t *testing.T) {
 		"batch":         `const all = []; const token = () => new Promise((done) => { if (all.push(done) === 1) setTimeout(() => { const p = load(); all.splice(0).forEach((f) => f(p)) }, 10) });`,
 	} {
 		random := seedtest.Rand(44, uint64(len(sharing)))
-		millis := func(choices ...time.Duration) time.Duration { return choices[random.IntN(len(choices))] * time.Millisecond }
+		millis := func(choices ...time.Duration) time.Duration {
+			return choices[random.IntN(len(choices))] * time.Millisecond
+		}
 		t.Run(name, func(t *testing.T) {
 			withFakeTime(t, sharing+handler, func(t *testing.T, ask askFunc, _ *observer.ObservedLogs) {
 				want := ask("/wait", time.Hour)
@@ -146,6 +153,37 @@ func TestTimersOutliveHooks(t *testing.T) {
 				}
 				if n := logs.FilterMessageSnippet(tt.warning).Len(); n != min(len(tt.warning), 1) {
 					t.Errorf("%d warnings with %q in %v", n, tt.warning, logs.All())
+				}
+			})
+		})
+	}
+}
+
+// What a first request leaves behind decides whether a second one finds v "old" or gets a new VM.
+func TestWhatRequestsLeave(t *testing.T) {
+	const finished = "request is finished"
+	for name, tt := range map[string]struct{ first, second, want string }{
+		"hang-up":         {`await (p = load({ signal: request.signal }))`, `await p`, "new"},
+		"aborted fetch":   {`const c = new AbortController(); load({ signal: c.signal }).catch((e) => { v = e.name }); c.abort()`, ``, "AbortError"},
+		"canceled stream": {`for await (const _ of (await events()).body.pipeThrough(new TextDecoderStream())) break`, ``, "old"},
+		"unread response": {`p = await events()`, `await p?.clone().text()`, "new"},
+		"continuation":    {`new Promise((go) => { p = go }).then(async () => { await sleep(1); leak() })`, `p(); await sleep(5)`, finished},
+		"thenable":        {`sleep(3).then(() => ({ then: leak }))`, `await sleep(5)`, finished},
+		"earlier Host":    {`const { headers } = request; p = sleep(3).then(() => events({ headers }))`, `v = (await p).headers.get("Got") === "example.com"`, "false"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			code := fmt.Sprintf(`let v = "new", p; const events = (init) => fetch("http://tokens.test/events", init);
+				export default { async fetch(request, env, { send }) {
+					const leak = () => { try { send("secret") } catch (e) { v = e.message } };
+					if (request.url.endsWith("/first")) { v = "old"; %s } else { %s }
+					return new Response(String(v)) } }`, tt.first, tt.second)
+			withFakeTime(t, code, func(t *testing.T, ask askFunc, _ *observer.ObservedLogs) {
+				ask("/first", 10*time.Millisecond)
+				if name == "unread response" { // only a failed read shows that a variable has kept it
+					ask("/second", time.Hour)
+				}
+				if got := ask("/second", time.Hour); got != tt.want {
+					t.Errorf("got %q, want %q", got, tt.want)
 				}
 			})
 		})

@@ -6,7 +6,7 @@ const upper = (body) => body
   .pipeThrough(new TextEncoderStream());
 const gzip = { headers: { "Content-Encoding": "gzip" } };
 const hello = () => new Response("hello").body;
-let token;
+let token, socket;
 
 const handlers = {
   echo: ({ request }) => new Response(request.body),
@@ -56,6 +56,12 @@ const handlers = {
   async socketCopied({ request, up }) {
     const response = await fetch(up("socket"), request);
     return new Response(response.body, response);
+  },
+
+  async socketShared({ up }) {
+    const ws = await (socket ??= new Promise((open) => new WebSocket(up("socket").replace("http", "ws")).addEventListener("open", (e) => open(e.target))));
+    ws.send("hello");
+    return new Response("sent");
   },
 
   events: ({ ctx, report }) => new Response(new ReadableStream({

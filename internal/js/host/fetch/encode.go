@@ -13,7 +13,11 @@ import (
 // A script that sets Content-Encoding has either compressed the body, or expects the runtime to, as Cloudflare Workers
 // does. The first bytes tell which.
 
-const gzipMagic = "\x1f\x8b"
+const (
+	gzipMagic     = "\x1f\x8b"
+	zstdMagic     = "\x28\xb5\x2f\xfd"
+	zstdSkippable = "\x2a\x4d\x18" // follows the first byte of a skippable frame
+)
 
 // encoder writes a body so that it agrees with its Content-Encoding. It changes the Answer before its first write.
 type encoder struct {
@@ -60,7 +64,8 @@ func (e *encoder) decide(head []byte) {
 	isGzip := coding == "gzip" || coding == "x-gzip"
 	switch {
 	case isGzip && bytes.HasPrefix(head, []byte(gzipMagic)):
-	case a.copied, !isGzip && isText(head):
+	case a.copied, !isGzip && isText(head),
+		coding == "zstd" && len(head) >= 4 && string(head[:4]) != zstdMagic && string(head[1:4]) != zstdSkippable:
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
 		e.zip, a.Size = gzip.NewWriter(&e.zipped), -1

@@ -177,7 +177,8 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 		r = r.WithContext(context.WithValue(r.Context(), serviceKey{}, to))
 	}
 	client := c.clientFor(req.redirect)
-	return js.Async(vm,
+	var response goja.Value
+	response, x.aborted = js.Cancelable(vm,
 		func(context.Context) (*exchange, error) { return x, x.do(client, r) },
 		func(vm *js.VM, x *exchange) goja.Value {
 			if x.reason != nil {
@@ -186,6 +187,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 			}
 			return web.newResponse(x)
 		})
+	return response
 }
 
 // clientFor returns the client for a redirect mode.

@@ -61,7 +61,12 @@ func (r *Request) newSignal() *goja.Object {
 	signal := abort.New(vm)
 	if r.leaves != nil {
 		settle := js.Subscribe(vm)
-		r.leaves(func() { settle(func() { abort.Abort(vm, signal) }) })
+		r.leaves(func() {
+			settle(func() {
+				js.Retire(vm) // the signal may abort work that requests share
+				abort.Abort(vm, signal)
+			})
+		})
 	}
 	return signal
 }
@@ -268,18 +273,28 @@ func NewRequest(vm *js.VM, init RequestInit) *goja.Object {
 // incoming records the Host of the incoming request that a call has accessed. If a script copies it along with the
 // other headers, it would be wrong for another destination.
 type incoming struct {
-	call uint64
-	host string
+	call    uint64
+	host    string
+	earlier string // for code that an earlier call has left
 }
 
 // saw records the Host of an incoming request.
 func (c *classes) saw(r *Request) {
-	if r.host != "" {
-		c.incoming = incoming{c.vm.Call(), r.host}
+	switch call := c.vm.Call(); {
+	case r.host == "":
+	case call == 0:
+		c.incoming.earlier = r.host
+	case call != c.incoming.call:
+		c.incoming = incoming{call, r.host, c.incoming.host}
+	default:
+		c.incoming.host = r.host
 	}
 }
 
 // came reports whether host is the Host of the running call's incoming request.
 func (c *classes) came(host string) bool {
+	if c.vm.Call() == 0 {
+		return host == c.incoming.host || host == c.incoming.earlier
+	}
 	return c.incoming.call == c.vm.Call() && c.incoming.host == host
 }

@@ -25,6 +25,8 @@ type exchange struct {
 	reason  goja.Value  // the script's abort reason, or nil
 	piping  bool        // the script is still producing the request body
 
+	aborted func(reason goja.Value) // rejects the promise of the response; nil before there is one
+
 	resp       *http.Response
 	redirected bool
 	took       time.Duration
@@ -69,7 +71,9 @@ var errAborted = errors.New("aborted")
 func (x *exchange) abort(reason goja.Value) {
 	if x.reason == nil {
 		x.reason = reason
-		x.cancel(errAborted)
+		if x.cancel(errAborted); x.aborted != nil {
+			x.aborted(reason)
+		}
 	}
 }
 
@@ -167,6 +171,9 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 func (s *source) fail(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
 		panic(s.x.reason)
+	}
+	if errors.Is(err, context.Canceled) { // a variable has kept the response of an earlier call
+		js.Retire(vm)
 	}
 	vm.Throw(err)
 }

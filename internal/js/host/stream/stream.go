@@ -37,7 +37,11 @@ var (
 		js.Export{Name: "piping", New: func(vm *js.VM) goja.Value { return piping.Object(vm) }},
 		native.Function("pull", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value { return sourceArg(call).pull(vm) }),
 		native.Function("cancel", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value {
-			_ = sourceArg(call).Close() // Read has reported any relevant error
+			s := sourceArg(call)
+			_ = s.Close() // Read has reported any relevant error
+			if s.canceled != nil {
+				s.canceled(nil) // the stream has settled its reads
+			}
 			return goja.Undefined()
 		}),
 	))
@@ -69,8 +73,9 @@ func Globals() []js.Global {
 type source struct {
 	native.Opaque
 	io.ReadCloser
-	fail func(*js.VM, error)
-	err  error // returned with the last bytes
+	fail     func(*js.VM, error)
+	err      error            // returned with the last bytes
+	canceled func(goja.Value) // of the last pull, or nil
 }
 
 func sourceArg(call goja.FunctionCall) *source {
@@ -84,11 +89,11 @@ const chunkSize = 32 << 10
 var buffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 
 // pull returns a promise of the next chunk, or undefined at the end.
-func (s *source) pull(vm *js.VM) goja.Value {
+func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 	if s.err != nil {
 		return s.end(vm)
 	}
-	return js.Async(vm, func(context.Context) ([]byte, error) {
+	chunk, s.canceled = js.Cancelable(vm, func(context.Context) ([]byte, error) {
 		buf, _ := buffers.Get().(*[chunkSize]byte)
 		defer buffers.Put(buf)
 		for s.err == nil {
@@ -106,6 +111,7 @@ func (s *source) pull(vm *js.VM) goja.Value {
 		js.ChunkReceived(vm, len(data))
 		return native.Uint8Array(vm, data)
 	})
+	return chunk
 }
 
 // end returns undefined at EOF, or throws the read error.

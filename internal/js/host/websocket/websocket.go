@@ -54,21 +54,32 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	})
 	c := newConn(vm, client)
 	handle := rt.NewObject()
-	native.Set(vm, handle, "opened", js.Async(vm,
+	// Until the script closes the socket, it has an unfinished operation.
+	closed := false
+	opened, canceled := js.Cancelable(vm,
 		func(context.Context) (string, error) { return c.dial(target, options) },
-		func(_ *js.VM, protocol string) goja.Value { return rt.ToValue(protocol) }))
+		func(_ *js.VM, protocol string) goja.Value { return rt.ToValue(protocol) })
+	native.Set(vm, handle, "opened", opened)
 	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
-		"receive":  func(goja.FunctionCall) goja.Value { return js.AsyncEvent(vm, c.receive, received) },
+		"receive": func(goja.FunctionCall) (next goja.Value) {
+			if next, canceled = js.Cancelable(vm, c.receive, received); closed {
+				canceled(nil)
+			}
+			return next
+		},
 		"buffered": func(goja.FunctionCall) goja.Value { return rt.ToValue(c.buffered.Load()) },
 		"send": func(call goja.FunctionCall) goja.Value {
 			vm.Must(c.send(outgoing(vm, call.Argument(0))))
 			return goja.Undefined()
 		},
 		"close": func(call goja.FunctionCall) goja.Value {
+			closed = true
+			canceled(nil)
 			c.close(websocket.StatusCode(call.Argument(0).ToInteger()), call.Argument(1).String())
 			return goja.Undefined()
 		},
 		"abort": func(goja.FunctionCall) goja.Value {
+			canceled(nil)
 			c.abort()
 			return goja.Undefined()
 		},
