@@ -89,6 +89,19 @@ func (o operations) Backup(ctx context.Context, w io.Writer) error {
 	return err
 }
 
+// Restore implements [adminext.Cluster]. Like any write, it returns once this node routes by the result.
+func (o operations) Restore(ctx context.Context, r io.Reader) error {
+	db := o.DB() // first, because it is nil once the store closes
+	if err := o.Node.Restore(ctx, r); err != nil {
+		return err
+	}
+	// The status in the response reports compile errors.
+	if err := o.app.node.Gateway.Live(ctx, db.Changelog().LatestIndex); err != nil && ctx.Err() != nil {
+		return &resource.Error{Code: resource.IndexTimeout, Message: "the backup is restored, but not active on this node yet", Err: err}
+	}
+	return nil
+}
+
 // Unreadable returns warnings about the secrets of a backup that this node cannot decrypt.
 func (o operations) Unreadable(backup io.Reader) ([]string, error) {
 	return o.app.node.Keys.Unreadable(backup)

@@ -153,3 +153,21 @@ func TestQuotaIsSavedAtSignal(t *testing.T) {
 	}
 	g.expectStatus(g.Site+"/once", http.StatusTooManyRequests)
 }
+
+func TestRestoreWaitsForRoutes(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, probedCaddyfile("", ""))
+	routes := make([]string, 1000) // enough that compiling them outlasts the response
+	for i := range routes {
+		routes[i] = fmt.Sprintf("- {name: r%[1]d, paths: [/r%[1]d], use: [{caddy: respond r%[1]d}]}\n", i)
+	}
+	file, backup := filepath.Join(t.TempDir(), "routes.yaml"), filepath.Join(t.TempDir(), "backup")
+	if err := os.WriteFile(file, []byte("routes:\n"+strings.Join(routes, "")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	g.cli("apply", "-f", file)
+	g.cli("backup", "-o", backup)
+	empty := startGateway(t, probedCaddyfile("", ""))
+	empty.cli("restore", backup, "--yes")
+	empty.expectStatus(empty.Site+"/r999", http.StatusOK)
+}
