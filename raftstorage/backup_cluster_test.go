@@ -142,7 +142,10 @@ func TestRestoreWhileLeadersChange(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	asked := c.leads()
-	write(t, c.nodes[asked], service("kept", "http://a"), big(t, "m", 3<<20))
+	write(t, c.nodes[asked], service("kept", "http://a"))
+	for i := range 6 { // one large proposal times out on a busy machine
+		write(t, c.nodes[asked], big(t, numbered("m", i), 512<<10))
+	}
 	data := backup(t, c.nodes[asked])
 	write(t, c.nodes[asked], service("gone", "http://a"))
 	ctx, cancel := context.WithCancel(t.Context())

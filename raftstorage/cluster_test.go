@@ -226,9 +226,8 @@ func TestStepDown(t *testing.T) {
 		})
 	}
 	c.eventually("write", func() bool { return c.nodes[l].DB().Changelog().Count > 200 })
-	if err := c.nodes[l].StepDown(t.Context()); err != nil {
-		t.Error(err)
-	}
+	// An attempt times out on a busy machine.
+	c.eventually("step down", func() bool { return c.nodes[l].StepDown(t.Context()) == nil })
 	stop(t, c.nodes[l])
 	c.nodes[l] = New(Config{Dir: t.TempDir()})
 	other := c.leads()

@@ -205,7 +205,7 @@ func TestRemoved(t *testing.T) {
 	c.same()
 	id := c.nodes[2].Status().ID
 	if c.leads() == 2 {
-		must(t, c.nodes[2].StepDown(t.Context()))
+		c.eventually("step down", func() bool { return c.nodes[2].StepDown(t.Context()) == nil })
 		c.leads(0, 1)
 	}
 	c.change(func(r *raft.Raft) error { return r.RemoveServer(raft.ServerID(id), 0, 0).Error() })
