@@ -63,6 +63,7 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 		"only imported":      {"import { requestModifier } from 'lib'\nconsole.log(requestModifier)" + worker, "fetch", dropped},
 		"unrelated literal":  {app + "const own = { errorHandler() {} }\nexport default new App().onError(own.errorHandler)", "fetch", "?"},
 		"optional call":      {"function requestHandler() {}\nexport default { fetch: () => requestHandler?.() }", "fetch", dropped},
+		"method by name":     {"const w = { requestHandler() {}, fetch() { w.requestHandler() } }\nexport default w", "fetch", dropped},
 		"optional method":    {"export default { requestHandler() {}, fetch() { this.requestHandler?.() } }", "fetch", dropped},
 		"hides fetch":        {"export function requestHandler() {}" + worker, "requestHandler", "does not call fetch"},
 	} {

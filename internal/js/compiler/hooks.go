@@ -59,6 +59,7 @@ type hookFinder struct {
 	literals  map[span]bool             // the owners that are object literals
 	selfReads map[string][]file.Idx     // this.name
 	assigned  map[unistring.String]span // the latest assignment to a member
+	objects   map[unistring.String]span // the object literal that a variable holds
 }
 
 // findHooks sets the fields that tell the author's hooks from other functions with their names.
@@ -66,7 +67,7 @@ func (p *Script) findHooks(t *tree, hooks []string) {
 	f := &hookFinder{
 		tree: t, hooks: hooks, ignored: map[ast.Expression]bool{}, definitions: map[string][]span{},
 		uses: map[string][]file.Idx{}, imports: map[string][]file.Idx{}, owners: map[string][]span{}, selfReads: map[string][]file.Idx{},
-		literals: map[span]bool{}, assigned: map[unistring.String]span{},
+		literals: map[span]bool{}, assigned: map[unistring.String]span{}, objects: map[unistring.String]span{},
 	}
 	walk(t.Program, f.visit)
 	_, wrapped := f.exported["default"].(*ast.DotExpression)
@@ -112,6 +113,11 @@ func (f *hookFinder) ignore(operands ...ast.Expression) {
 // define records the variables of a binding or an assignment.
 func (f *hookFinder) define(target, whole ast.Node) {
 	eachBound(target, func(id *ast.Identifier) {
+		if assignment, ok := whole.(*ast.AssignExpression); ok {
+			if literal, ok := assignment.Right.(*ast.ObjectLiteral); ok {
+				f.objects[id.Name] = spanOf(literal)
+			}
+		}
 		f.ignore(id)
 		f.record(f.definitions, id.Name, whole)
 	})
@@ -170,7 +176,11 @@ func (f *hookFinder) read(n *ast.DotExpression) {
 	if name != "call" && name != "apply" && name != "bind" {
 		f.ignore(n.Left)
 	}
-	switch _, self := n.Left.(*ast.ThisExpression); {
+	_, self := n.Left.(*ast.ThisExpression)
+	if id, ok := n.Left.(*ast.Identifier); ok { // an object can also refer to itself by name
+		self = f.objects[id.Name].has(id.Idx)
+	}
+	switch {
 	case isGlobalObject(n.Left):
 		f.use(f.uses, &n.Identifier, n)
 	case !self:
