@@ -128,6 +128,10 @@ linters:
       - linters: [gosec]
         text: G(401|50[15])
         path: ^internal/js/host/crypto/
+      # The bundler reads the files that its user's modules import.
+      - linters: [gosec]
+        text: G703
+        path: ^internal/js/npm/
       # main and what stands for one
       - linters: [forbidigo]
         text: only a main ends the process

@@ -71,8 +71,10 @@ func TestFirstSteps(t *testing.T) {
 		choose(p, "openapi: 3.0.3\ninfo: {title: pets}\npaths: {/pets: {post: {operationId: add}}, '/pets/{id}': {get: {operationId: pet}}}")
 		p.see(".plan .problem", "no server host")
 		enter(p, "upstream", upstream)
-		p.see(".plan .problem", "it has no guard")
+		p.see(".plan", "responds 501, because the namespace has denyByDefault")
 		put(t, c, "namespace/default", `{}`)
+		enter(p, "upstream", "")
+		p.see(".plan .problem", "no server host")
 		enter(p, "upstream", upstream)
 		p.see(".plan", "1 service, 2 routes")
 		if got := get(t, c, "route/default/pet"); got != "404" {

@@ -78,7 +78,9 @@ func (k *kubernetes) stalledRollout(value string) {
 	check(k.t, k.helm(rightKey, value))
 	k.awaitNewAddress("dgate-2", first)
 	address := k.container("dgate-2").Address
-	eventually(k.t, "the process", func() error { return request(k.t.Context(), "GET", "http://"+address+":9180/dgate/healthz", nil, "", nil) })
+	eventually(k.t, "the process", func() error {
+		return request(k.t.Context(), "GET", "http://"+address+":9180/dgate/healthz", nil, "", nil)
+	})
 	// 120 polls outlast the probes' periods, an election timeout and minReadySeconds.
 	polls := 0
 	eventually(k.t, "the rollout to stall", func() error {

@@ -175,7 +175,7 @@ func (g siteGenerator) page(s site) sitePage {
 		path: prefer(roll(g.dice, 1, 30, 30), func() string { return roll(g.dice, sitePaths...) }, expr.MatchString),
 	}
 	if p.path == chatPath {
-		p.method = http.MethodPost
+		p.method, p.mode = http.MethodPost, "" // llm removes the cookie that has the mode
 	}
 	return p
 }

@@ -34,7 +34,7 @@ func during(second, from, to, percent int) int {
 }
 
 func TestJudge(t *testing.T) {
-	staged := func(seconds time.Duration) *run { return newRun(2, seconds*time.Second, 0.2, 1) }
+	staged := func(seconds int) *run { return newRun(2, time.Duration(seconds)*time.Second, 0.2, 1) }
 	afterErrors := func(failed uint64) *run {
 		r := newRun(1, time.Minute, 1)
 		r.judge.SetEarlier(map[Route]Group{{"n", "r"}: {Served: Served{1000, failed}}})

@@ -101,8 +101,8 @@ func TestNoRequestHarmsTheNext(t *testing.T) {
 		"batch":         `const all = []; const token = () => new Promise((done) => { if (all.push(done) === 1) setTimeout(() => { const p = load(); all.splice(0).forEach((f) => f(p)) }, 10) });`,
 	} {
 		random := seedtest.Rand(44, uint64(len(sharing)))
-		millis := func(choices ...time.Duration) time.Duration {
-			return choices[random.IntN(len(choices))] * time.Millisecond
+		millis := func(choices ...int) time.Duration {
+			return time.Duration(choices[random.IntN(len(choices))]) * time.Millisecond
 		}
 		t.Run(name, func(t *testing.T) {
 			withFakeTime(t, sharing+handler, func(t *testing.T, ask askFunc, _ *observer.ObservedLogs) {

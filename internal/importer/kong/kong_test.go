@@ -358,8 +358,11 @@ func TestVariablesWithStructure(t *testing.T) {
 	}
 	want := convert(t, head+"deny: [a, b]"+tail)
 	for _, c := range [][2]string{
-		{"deny: [" + deck + "]", "a, b"}, {"deny: " + deck, `["a", "b"]`}, {`deny: ["` + deck + `"]`, `a", "b`},
-		{`${{ env "DECK_A" | indent 4 }}`, "deny:\n- a\n- b\n"}, {"deny: [${A}]", "a,'b'"},
+		{"deny: [" + deck + "]", "a, b"},
+		{"deny: " + deck, `["a", "b"]`},
+		{`deny: ["` + deck + `"]`, `a", "b`},
+		{`${{ env "DECK_A" | indent 4 }}`, "deny:\n- a\n- b\n"},
+		{"deny: [${A}]", "a,'b'"},
 	} {
 		got, err := kong.Convert(file(head+c[0]+tail), with(c[1]))
 		if err != nil || !cmp.Equal(steps(got, "r"), steps(want, "r")) || findings(got) != findings(want) {

@@ -13,11 +13,16 @@ var (
 	// kongLabels are the extensions of openapi2kong that do not affect requests.
 	kongLabels = []string{"name", "tags"}
 	// kongHarmless are the extensions that neither restrict access nor hide data.
-	kongHarmless = strings.Fields(`upstream-defaults plugin-cors plugin-correlation-id plugin-proxy-cache plugin-prometheus plugin-statsd
-		plugin-datadog plugin-opentelemetry plugin-zipkin plugin-file-log plugin-http-log plugin-tcp-log plugin-udp-log plugin-syslog`)
+	kongHarmless = []string{
+		"upstream-defaults", "plugin-cors", "plugin-correlation-id", "plugin-proxy-cache", "plugin-prometheus",
+		"plugin-statsd", "plugin-datadog", "plugin-opentelemetry", "plugin-zipkin", "plugin-file-log", "plugin-http-log",
+		"plugin-tcp-log", "plugin-udp-log", "plugin-syslog",
+	}
 	// kongSettings are the fields of that kind in the defaults for services and routes.
-	kongSettings = strings.Fields(`retries connect_timeout read_timeout write_timeout preserve_host strip_path regex_priority
-		request_buffering response_buffering tags`)
+	kongSettings = []string{
+		"retries", "connect_timeout", "read_timeout", "write_timeout", "preserve_host", "strip_path", "regex_priority",
+		"request_buffering", "response_buffering", "tags",
+	}
 )
 
 // kongGuards reports the extensions of openapi2kong in some objects, and returns whether one may be a guard.
