@@ -32,7 +32,8 @@ type Judge struct {
 	byRoute  map[Route]*judgedRoute
 	routes   []*judgedRoute // the total first
 	nodes    int
-	second   int // counts the observations
+	second   int    // counts the observations
+	tested   uint64 // requests of the canary that record has not skipped
 	limits   [signals]limits
 	timeline Timeline
 
@@ -99,6 +100,7 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 	if backlog {
 		tried = Group{}
 	} else if counts.Route == (Route{}) {
+		j.tested += tried.Requests
 		j.timeline.add(Groups{live, tried}, rec.Share, now)
 	}
 	for signal, l := range j.limits {
@@ -195,6 +197,7 @@ func (r *judgedRoute) place() string {
 func (j *Judge) hold(rec *Record, now time.Time) string {
 	more := rec.widens()
 	total, held := j.routes[0].Canary, now.Sub(j.heldSince)
+	total.Requests = min(total.Requests, j.tested) // the others are no evidence for a promotion
 	if r := j.hanging(rec, false); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.place())
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
 // send serves n requests of as many clients, of which the first bad get a status.
@@ -118,6 +120,35 @@ func TestHangingRequestsEndCanary(t *testing.T) {
 				t.Errorf("beside %d healthy requests a second: %s %q", healthy, state, r.rec.Aborted)
 			}
 		})
+	}
+}
+
+// A canary that fails every request is aborted, whichever nodes restart or are out of reach.
+func TestFaultsPromoteNoBrokenCanary(t *testing.T) {
+	random := seedtest.Rand(46, 1)
+	for i := range 500 {
+		r := newRun(3, time.Second, 1)
+		r.rec.Schedule.MinRequests = 5
+		restarted, d := false, Decision{}
+		for second := 0; d == (Decision{}) && second < 1000; second++ {
+			r.send("r", false, random.IntN(2)*max(0, 5-second), 0, 0)
+			r.send("r", true, random.IntN(2)*random.IntN(12), 12, 500)
+			if node := random.IntN(12); node < len(r.nodes) {
+				if r.nodes[node] = NewTally(); node == 0 {
+					r.judge, restarted = Judge{}, true
+				}
+			}
+			var reached []Counts
+			for _, n := range r.nodes[:1+random.IntN(3)] {
+				reached = append(reached, n.Counts())
+			}
+			sum := Sum(reached...)
+			sum.Restarted, r.now = restarted, r.now.Add(time.Second)
+			d = r.judge.Observe(r.rec, sum, len(reached), r.now)
+		}
+		if d.Abort == "" {
+			t.Errorf("history %d: %+v", i, d)
+		}
 	}
 }
 
