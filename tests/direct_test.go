@@ -226,8 +226,8 @@ func accessLog(t *testing.T, g *gateway, want int) (lines []string) {
 				continue
 			}
 			request, _ := e["request"].(map[string]any)
-			if e["retries"] == 1.0 && e["status"] != 502.0 {
-				e["retries"] = 0.0 // the first attempt met an idle connection that another case had spoiled
+			if strings.Contains(fmt.Sprint(request["uri"]), "answer=nothing&") {
+				delete(e, "retries") // it is retried only if it happened to get a reused connection
 			}
 			told := fmt.Sprint(request["method"], request["uri"], e["status"], e["size"], e["dgate"])
 			for _, field := range slices.Sorted(maps.Keys(proxyPlaceholders)) {
