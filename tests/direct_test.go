@@ -227,7 +227,7 @@ func accessLog(t *testing.T, g *gateway, want int) (lines []string) {
 			}
 			request, _ := e["request"].(map[string]any)
 			if strings.Contains(fmt.Sprint(request["uri"]), "answer=nothing&") {
-				delete(e, "retries") // it is retried only if it happened to get a reused connection
+				delete(e, "retries") // its retry is not counted if it happened to get a reused connection
 			}
 			told := fmt.Sprint(request["method"], request["uri"], e["status"], e["size"], e["dgate"])
 			for _, field := range slices.Sorted(maps.Keys(proxyPlaceholders)) {
