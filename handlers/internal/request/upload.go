@@ -93,7 +93,7 @@ func (b *uploadBody) Close() error {
 func (u *Upload) WriteHeader(status int) {
 	if u.status == 0 && httpwriter.Final(status) {
 		u.status, u.settled = status, status == http.StatusSwitchingProtocols
-		u.settle(false)
+		u.settle(false, false)
 	}
 	u.ResponseWriter.WriteHeader(status)
 }
@@ -102,26 +102,28 @@ func (u *Upload) WriteHeader(status int) {
 func (u *Upload) Write(p []byte) (int, error) {
 	if !u.settled {
 		u.written += len(p)
-		u.settle(u.written > heldBack)
+		u.settle(u.written > heldBack, u.unsized())
 	}
 	return u.ResponseWriter.Write(p)
 }
 
 // ReadFrom implements [io.ReaderFrom].
 func (u *Upload) ReadFrom(r io.Reader) (int64, error) {
-	u.settle(true)
+	u.settle(true, u.unsized())
 	return u.ResponseWriterWrapper.ReadFrom(r)
 }
 
 // FlushError supports [http.ResponseController].
 func (u *Upload) FlushError() error {
-	u.settle(true)
+	u.settle(true, true)
 	return http.NewResponseController(u.ResponseWriter).Flush()
 }
 
+func (u *Upload) unsized() bool { return u.Header()["Content-Length"] == nil }
+
 // settle protects the unread part of the body. sending reports that net/http is about to send the header, and so would
-// wait for a short body, too.
-func (u *Upload) settle(sending bool) {
+// wait for a short body, too. streaming reports that the response may be one direction of a two-way stream.
+func (u *Upload) settle(sending, streaming bool) {
 	b := &u.body
 	if u.settled = u.settled || b.whole.Load(); u.settled {
 		return
@@ -138,6 +140,7 @@ func (u *Upload) settle(sending bool) {
 		case !sending:
 			b.exposed.Store(true)
 			return
+		case streaming: // the client may wait for the response before it sends the rest
 		default:
 			data, err := io.ReadAll(b.src)
 			b.from, keep = io.MultiReader(bytes.NewReader(data), b.src), err == nil

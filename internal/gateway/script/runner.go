@@ -180,12 +180,15 @@ func (s *Runner) release() {
 }
 
 // Finish releases the VM and sends the rest of a script's response. If that fails, it aborts the response, so that the
-// client does not take it for complete.
+// client does not take it for complete. The client of a canceled request may still be reading: a read timeout, a
+// half-closed connection and a revoked key all cancel the context.
 func (s *Runner) Finish() {
 	s.release()
-	if err := s.scope.SendRest(); err != nil && s.r.Context().Err() == nil {
-		s.logBroken(err)
-		s.noteFailure(err)
+	if err := s.scope.SendRest(); err != nil {
+		if s.r.Context().Err() == nil {
+			s.logBroken(err)
+			s.noteFailure(err)
+		}
 		panic(http.ErrAbortHandler)
 	}
 }
