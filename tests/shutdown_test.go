@@ -146,7 +146,10 @@ func TestTailAcrossReload(t *testing.T) {
 	shown := func(path string) {
 		t.Helper()
 		if err := harness.Await(func() error {
-			if g.do(harness.Request{URL: g.Site + path}); !strings.Contains(g.Log(), `"path":"`+path+`"`) {
+			if _, err := harness.Get(g.Site + path); err != nil { // Caddy's old listener may still reset a connection
+				return err
+			}
+			if !strings.Contains(g.Log(), `"path":"`+path+`"`) {
 				return errors.New("dgate-cli tail does not show " + path)
 			}
 			return nil
