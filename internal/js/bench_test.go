@@ -3,6 +3,7 @@ package js
 import (
 	"context"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,19 +29,29 @@ export function requestModifier(ctx) {
 export const requestHandler = () => {};
 `
 
-// heapOf returns how much heap n results of make take each, in bytes.
+// heapOf returns how much heap n results of make take each, in bytes. It is the median of five batches, because memory
+// that an earlier test used may be freed during one of them.
 func heapOf(n int, make func() any) float64 {
-	keep := append([]any(nil), make())
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
-	for range n {
-		keep = append(keep, make())
+	live := func() float64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // a sync.Pool survives one collection
+		runtime.ReadMemStats(&stats)
+		return float64(stats.HeapAlloc)
 	}
-	runtime.GC()
-	runtime.ReadMemStats(&after)
+	keep := append([]any(nil), make())
+	var sizes [5]float64
+	batch := n / len(sizes)
+	for i := range sizes {
+		before := live()
+		for range batch {
+			keep = append(keep, make())
+		}
+		sizes[i] = (live() - before) / float64(batch)
+	}
 	runtime.KeepAlive(keep)
-	return float64(after.HeapAlloc-before.HeapAlloc) / float64(n)
+	slices.Sort(sizes[:])
+	return sizes[len(sizes)/2]
 }
 
 func BenchmarkIdleVM(b *testing.B) {

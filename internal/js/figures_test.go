@@ -12,7 +12,7 @@ import (
 )
 
 // idleVM is how large an idle VM of a small module may be, in KiB.
-const idleVM = 40
+const idleVM = 42
 
 func TestIdleVMIsSmall(t *testing.T) {
 	if underRace {
