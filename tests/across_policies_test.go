@@ -34,7 +34,7 @@ type crossed struct {
 	found   string // what a rehearsal says of that
 }
 
-// The key and the token of docs/policies.md.
+// An ES256 public key, and a token that it verifies: subject ada, audience shop.
 const (
 	acrossKey = `-----BEGIN PUBLIC KEY-----\nMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEbn9397IyqczL48gMNX5x/6OCc+l6\nltSf38qBBJgBnDYLssHJaSHWc7WVxbOfKabCJnmTxaO0sMj7M1Ld0b0KwQ==\n-----END PUBLIC KEY-----\n`
 	acrossJWT = `eyJhbGciOiJFUzI1NiJ9.eyJzdWIiOiJhZGEiLCJhdWQiOiJzaG9wIiwiZXhwIjo0MTAyNDQ0ODAwfQ.xQn8O3y6QbbewzZ-6BNcsjBGhAqB4lqXs4ON4Qbi5LFeKFX1cdTNEYFhs1iJNj6vgg8CU7-8O44X2K8gM0fDrQ`
