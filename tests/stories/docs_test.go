@@ -1,6 +1,7 @@
 package stories
 
 import (
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -24,6 +25,9 @@ func TestDocs(t *testing.T) {
 	}
 	ran := 0
 	for _, page := range pages {
+		if page == tutorialPage {
+			continue // see TestTutorial
+		}
 		text := read(t, page)
 		files := namedBlocks(text)
 		isTest := func(name string) bool { return strings.HasSuffix(name, ".test.ts") }
@@ -50,49 +54,49 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// namedBlocks are the blocks of code of a text that have a name, by name.
+// codeBlock is a fenced block of code. The fence "```ts auth.ts" gives it a language and a file name.
+type codeBlock struct{ language, name, text string }
+
+func codeBlocks(text string) []codeBlock {
+	var blocks []codeBlock
+	for _, m := range fence.FindAllStringSubmatch(text, -1) {
+		language, name, _ := strings.Cut(strings.TrimSpace(m[1]), " ")
+		blocks = append(blocks, codeBlock{language, name, m[2]})
+	}
+	return blocks
+}
+
+// namedBlocks returns the files of a page, by name. Blocks with the same name are concatenated.
 func namedBlocks(text string) map[string]string {
 	files := map[string]string{}
-	name, inside := "", false
-	for line := range strings.Lines(text) {
-		switch info, fence := strings.CutPrefix(line, "```"); {
-		case fence && inside:
-			name, inside = "", false
-		case fence:
-			inside = true
-			_, name, _ = strings.Cut(strings.TrimSpace(info), " ")
-		case name != "":
-			files[name] += line
+	for _, b := range codeBlocks(text) {
+		if b.name != "" {
+			files[b.name] += b.text
 		}
 	}
 	return files
 }
 
 var (
-	link    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	link    = regexp.MustCompile(`(?m)(?:\]\(|^\[[^]]+\]: )([^)\s]+)`) // inline, or the definition of a reference
 	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
-	fence   = regexp.MustCompile("(?ms)^```.*?^```")
+	fence   = regexp.MustCompile("(?ms)^```(.*?)\n(.*?)^```")
 )
 
-// TestLinks follows the links of pages to other files of this repository, and to their headings.
+// TestLinks follows the links of all Markdown files to other files of this repository, and to their headings.
+// Every page of docs must be linked from another file.
 func TestLinks(t *testing.T) {
-	pages := []string{"../../README.md", "../../CHANGELOG.md", "../../CONTRIBUTING.md"}
-	for _, pattern := range []string{"../../docs/*.md", "../../docs/*/*.md", "../../examples/*/README.md"} {
-		found, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pages = append(pages, found...)
-	}
+	pages, linked := markdownFiles(t), map[string]bool{}
 	for _, page := range pages {
 		for _, m := range link.FindAllStringSubmatch(fence.ReplaceAllString(read(t, page), ""), -1) {
 			if strings.Contains(m[1], ":") {
-				continue // elsewhere
+				continue // an external URL
 			}
 			name, anchor, _ := strings.Cut(m[1], "#")
 			target := page
 			if name != "" {
 				target = filepath.Join(filepath.Dir(page), name)
+				linked[target] = true
 			}
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: %s leads nowhere", page, m[1])
@@ -101,6 +105,31 @@ func TestLinks(t *testing.T) {
 			}
 		}
 	}
+	for _, page := range pages {
+		if strings.HasPrefix(page, "../../docs/") && !linked[page] {
+			t.Errorf("no page links to %s", page)
+		}
+	}
+}
+
+// markdownFiles lists the repository's Markdown files, without those of dependencies and build output.
+func markdownFiles(t *testing.T) (files []string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS("../.."), ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil || path == ".":
+			return err
+		case d.IsDir() && (d.Name()[0] == '.' || slices.Contains([]string{"node_modules", "testdata", "bin", "dist"}, d.Name())):
+			return fs.SkipDir
+		case strings.HasSuffix(path, ".md"):
+			files = append(files, "../../"+path)
+		}
+		return nil
+	})
+	if err != nil || len(files) == 0 {
+		t.Fatal("no Markdown files: ", err)
+	}
+	return files
 }
 
 // anchors are what the headings of a page are linked by, as GitHub does it.

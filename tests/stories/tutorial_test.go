@@ -1,0 +1,117 @@
+package stories
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+)
+
+const tutorialPage = "../../docs/tutorial.md"
+
+// TestTutorial follows the tutorial from top to bottom, on other ports: it saves each file, makes each edit and runs
+// each command at the point where a reader does.
+func TestTutorial(t *testing.T) {
+	t.Parallel()
+	for _, program := range []string{"curl", "node"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(err)
+		}
+	}
+	dir, app := t.TempDir(), ports.Free(t)
+	c := harness.New(t, "")
+	c.Caddyfile = filepath.Join(dir, "Caddyfile")
+	c.Setenv("CADDY_ADMIN", host(c.Admin))
+	_, appPort, _ := net.SplitHostPort(app)
+	text := strings.NewReplacer("3000", appPort, "8443", c.Env()["SITE_PORT"]).Replace(read(t, tutorialPage))
+
+	for _, b := range codeBlocks(text) {
+		switch file := filepath.Join(dir, b.name); {
+		case b.language == "diff":
+			patch(t, file, b.text)
+		case b.name != "":
+			write(t, file, b.text)
+		case b.language == "console":
+			for _, s := range console("```console\n" + b.text) {
+				if err := runTutorialStep(t, c, app, s); err != nil {
+					t.Fatalf("%s: %v", s.command, err)
+				}
+			}
+		}
+	}
+	// Running this one would order a certificate.
+	if out, err := shell(t, c, "caddy adapt --config Caddyfile.production"); err != nil {
+		t.Errorf("the Caddyfile for production: %v\n%s", err, out)
+	}
+}
+
+// runTutorialStep runs one command. app is the address of the tutorial's application.
+func runTutorialStep(t *testing.T, c *harness.Caddy, app string, s step) error {
+	switch program, args, _ := strings.Cut(s.command, " "); {
+	case s.command == "caddy run":
+		if err := c.Start(); err != nil {
+			return err
+		}
+		return harness.AwaitCertificate("localhost:" + c.Env()["SITE_PORT"])
+	case program == "node":
+		runBeside(t, c, s.command)
+		return harness.Await(func() error {
+			_, err := harness.Get("http://" + app)
+			return err
+		})
+	case strings.HasSuffix(s.command, "&"):
+		runBeside(t, c, "sh -c '"+strings.TrimSuffix(s.command, "&")+"'")
+		return nil
+	case program == "export":
+		name, _, _ := strings.Cut(args, "=")
+		s.command += " && printenv " + name + " > exported"
+		defer func() { // each command has its own shell
+			c.Setenv(name, strings.TrimSpace(read(t, filepath.Join(filepath.Dir(c.Caddyfile), "exported"))))
+		}()
+	}
+	out, err := shell(t, c, s.command)
+	if !s.matches(out) {
+		t.Errorf("$ %s\n%s\nthe tutorial shows\n%s", s.command, out, s.output)
+	}
+	// A command may fail only as the page shows: with an error, or with a rehearsal's verdict.
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		code := exit.ExitCode()
+		if code == 1 && strings.Contains(s.output, "error") || code == 2 && strings.Contains(s.output, "verdict: changed") {
+			return nil
+		}
+	}
+	return err
+}
+
+// shell returns a command's standard output and standard error.
+func shell(t *testing.T, c *harness.Caddy, command string) (string, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+	defer cancel()
+	out, err := c.Command(ctx, "sh", "-c", command).CombinedOutput()
+	return string(out), err
+}
+
+// patch applies one hunk of a unified diff, which must match the file in exactly one place.
+func patch(t *testing.T, file, hunk string) {
+	t.Helper()
+	var before, after strings.Builder
+	for line := range strings.Lines(hunk) {
+		if line[0] != '+' {
+			before.WriteString(line[1:])
+		}
+		if line[0] != '-' {
+			after.WriteString(line[1:])
+		}
+	}
+	text := read(t, file)
+	if n := strings.Count(text, before.String()); n != 1 {
+		t.Fatalf("this edit matches %s in %d places:\n%s", filepath.Base(file), n, hunk)
+	}
+	write(t, file, strings.Replace(text, before.String(), after.String(), 1))
+}
