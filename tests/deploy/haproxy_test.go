@@ -55,7 +55,7 @@ type haproxyCluster struct {
 	written []string       // the ids of acknowledged documents
 }
 
-// TestHAProxyRollingUpgrade follows docs/cluster.md: it upgrades three nodes from the previous release under load,
+// TestHAProxyRollingUpgrade follows docs/upgrading.md: it upgrades three nodes from the previous release under load,
 // changes to the traffic probe, and restarts them again. No request fails, and no write is lost.
 func TestHAProxyRollingUpgrade(t *testing.T) {
 	t.Parallel()
