@@ -72,7 +72,7 @@ func Modules(deps Deps) []js.Module {
 	return append(modules, dgate.Module(modules, deps.Fetch.Service()))
 }
 
-// Globals returns the globals that are not the engine's own.
+// Globals returns the globals that the host packages add to the engine's built-ins.
 func Globals(deps Deps) []js.Global {
 	return slices.Concat(
 		[]js.Global{deps.Fetch.Global(), headers.Global(), domexception.Global(), buffer.Global(), clone.Global(), performance.Global()},

@@ -27,12 +27,12 @@ var script = native.NewScript("AbortSignal", code, native.Needs(
 	native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value { return vm.Runtime().ToValue(vm.Call()) }),
 ))
 
-// Globals returns the classes.
+// Globals returns AbortController, AbortSignal and the event classes.
 func Globals() []js.Global {
 	return script.Exports("AbortController", "AbortSignal", "CustomEvent", "Event", "EventTarget")
 }
 
-// New returns a signal that only Abort aborts.
+// New returns an AbortSignal that has no controller. Only [Abort] can abort it.
 func New(vm *js.VM) *goja.Object { return script.Call(vm, "create").ToObject(vm.Runtime()) }
 
 // Abort aborts a signal with an AbortError as the reason.
@@ -55,8 +55,8 @@ func Aborted(signal *goja.Object) (reason goja.Value, aborted bool) {
 	return signal.Get("reason"), true
 }
 
-// Listen arranges for fn to be called on the VM's goroutine when the running call aborts signal, unless ctx is done by
-// then. Expired listeners are removed when new ones are added.
+// Listen registers fn to run on the VM's goroutine when signal is aborted during the current call. The listener expires
+// when ctx is done. Expired listeners are removed when new listeners are added.
 func Listen(ctx context.Context, vm *js.VM, signal *goja.Object, fn func(reason goja.Value)) {
 	run := vm.Func("abort", 1, func(call goja.FunctionCall) goja.Value {
 		fn(call.Argument(0))

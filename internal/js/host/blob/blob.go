@@ -29,7 +29,7 @@ var script = native.NewScript("Blob", source, native.Needs(
 	}),
 ))
 
-// Globals returns the classes.
+// Globals returns the classes Blob, File and FormData.
 func Globals() []js.Global { return script.Exports("Blob", "File", "FormData") }
 
 // toBytes returns the bytes of a blob part. A value that is not a buffer is converted to a string first.

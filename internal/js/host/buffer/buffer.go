@@ -17,7 +17,7 @@ func Global() js.Global {
 	return js.Global{Name: "Buffer", New: func(vm *js.VM) goja.Value { return classOf(vm).ctor }}
 }
 
-// Module returns the module "buffer", which also re-exports others, such as atob.
+// Module returns the module "buffer". others lists additional exports, such as atob.
 func Module(others ...js.Export) js.Module {
 	constants := func(vm *js.VM) goja.Value {
 		obj := vm.Runtime().NewObject()
@@ -29,7 +29,7 @@ func Module(others ...js.Export) js.Module {
 		Global(),
 		{Name: "constants", New: constants},
 		{Name: "kMaxLength", New: maxLength},
-		{Name: "SlowBuffer", New: Global().New}, // old packages check for it
+		{Name: "SlowBuffer", New: Global().New}, // old npm packages check that this export exists
 	}, others...)}
 }
 
@@ -38,7 +38,7 @@ func maxLength(vm *js.VM) goja.Value { return vm.Runtime().ToValue(vm.Limits().H
 const (
 	// maxText is the maximum length of a string that is decoded from bytes.
 	maxText = 32 << 20
-	// maxItems is the most array elements that one call reads.
+	// maxItems is the maximum array length that Buffer.from reads or toJSON creates.
 	maxItems = 5_000_000
 )
 
@@ -46,7 +46,7 @@ const (
 type class struct {
 	vm    *js.VM
 	ctor  *goja.Object
-	bytes goja.Constructor // of Uint8Array
+	bytes goja.Constructor // the Uint8Array constructor
 }
 
 type classKey struct{}

@@ -15,7 +15,7 @@ import (
 type number struct {
 	name string
 	size int // in bytes; 0 if given by an argument
-	// read and write convert from and to the bits of a size-byte number.
+	// read converts the raw bits of a number that is size bytes wide to its value. write does the reverse.
 	read  func(bits uint64, size int) any
 	write func(f float64) uint64
 	// bounds returns the representable range. It is nil if any value is accepted.

@@ -30,9 +30,9 @@ var statics = map[string]native.Method[*class]{
 	}},
 }
 
-// from implements Buffer.from. Given (arrayBuffer, offset, length), it shares the memory. It copies (string, encoding),
-// a Buffer, an array of numbers and the result of Buffer's toJSON. It also accepts an object whose valueOf returns one
-// of these.
+// from implements Buffer.from. The new Buffer shares memory with an ArrayBuffer argument. A string, a Buffer, an array
+// of numbers or the result of toJSON is copied. For any other object, from tries the result of the object's valueOf
+// method.
 func (c *class) from(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	made := c.fromPlain(call)
@@ -88,7 +88,7 @@ func (c *class) list(obj *goja.Object) []byte {
 	return b
 }
 
-// alloc returns an allocating method. All of them zero the memory.
+// alloc returns the implementation of Buffer.alloc or one of its variants. Even the unsafe variants zero the memory.
 func alloc(name string) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b := make([]byte, c.size(name, call.Argument(0)))

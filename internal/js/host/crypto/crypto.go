@@ -73,7 +73,7 @@ func randomBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("randomBytes: invalid size %s, expected an integer from 1 to %d", call.Argument(0), maxRandom)
 	}
 	b := make([]byte, int(n))
-	_, _ = vm.Random("bytes").Read(b) // it never fails
+	_, _ = vm.Random("bytes").Read(b) // the random source never fails
 	return vm.ArrayBuffer(b)
 }
 

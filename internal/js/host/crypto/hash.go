@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// algorithm is a hash function, with its name in getHashes and among the exports.
+// algorithm is a hash function. getHashes lists it under name, and the module exports it under export.
 type algorithm struct {
 	name, export string
 	new          func() hash.Hash
@@ -33,8 +33,8 @@ var algorithms = []algorithm{
 	{"sha512-256", "sha512_256", sha512.New512_256},
 }
 
-// algorithmArg finds an algorithm by name: in any case, "sha512-256", "sha512_256"
-// and "sha512/256" are the same, and so are "sha-256" and "sha256".
+// algorithmArg returns the algorithm that v names, or throws. Case and separators are ignored, so "SHA512-256",
+// "sha512_256" and "sha512/256" are equivalent.
 func algorithmArg(vm *js.VM, what string, v goja.Value) algorithm {
 	name := strings.NewReplacer("_", "", "-", "", "/", "").Replace(strings.ToLower(v.String()))
 	var known []string
@@ -51,7 +51,7 @@ func algorithmArg(vm *js.VM, what string, v goja.Value) algorithm {
 // write hashes data. The time for large inputs is not charged to the CPU limit.
 func write(vm *js.VM, h hash.Hash, data []byte) { vm.Work(len(data), func() { h.Write(data) }) }
 
-// digest returns sum in the requested encoding, or as an ArrayBuffer if there is none.
+// digest returns sum as a string in the requested encoding, or as an ArrayBuffer if the encoding is missing or unknown.
 func digest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
 	if goja.IsUndefined(encoding) || goja.IsNull(encoding) {
 		return vm.ArrayBuffer(sum)

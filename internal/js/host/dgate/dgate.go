@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Module returns the module, with the additional exports in more. Each module in others named "dgate/x" becomes an
-// export x.
+// Module returns the module "dgate". It re-exports the modules in others whose names start with "dgate/": for example,
+// "dgate/http" becomes the export http. more lists additional exports.
 func Module(others []js.Module, more ...js.Export) js.Module {
 	exports := append(slices.Clip(more),
 		native.Function("fail", 1, fail),

@@ -9,11 +9,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// maxRetries bounds how often one retry calls its function.
+// maxRetries is the largest number of attempts that a script may pass to retry.
 const maxRetries = 10000
 
-// retrier is the state of retry(n, fn), which calls fn(0), fn(1), … until a result is truthy. retry returns that
-// result, or null if there is none, or rethrows the exception of the last attempt. If fn is asynchronous, so is retry.
+// retrier holds the state of retry(n, fn), which calls fn(0), fn(1), … up to n times and returns the first truthy
+// result. If no attempt succeeds, retry rethrows the last attempt's exception, or returns null if that attempt did not
+// throw. If fn returns a promise, retry also returns a promise.
 type retrier struct {
 	vm   *js.VM
 	n    int
@@ -38,8 +39,8 @@ func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return v
 }
 
-// run makes the remaining attempts until one returns a truthy value, which may be a promise. Otherwise it returns
-// null, or nil if the last attempt threw.
+// run makes the remaining attempts and returns the first truthy result, which may be a promise. If no attempt succeeds,
+// run returns Go's nil if the last attempt threw, and JavaScript's null otherwise.
 func (r *retrier) run() goja.Value {
 	for r.next < r.n {
 		r.next++

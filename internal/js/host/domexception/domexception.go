@@ -28,7 +28,7 @@ type Error struct {
 	name, message string
 }
 
-// Errorf returns an error of that name, such as "OperationError".
+// Errorf returns an Error with a formatted message and the given DOMException name, such as "OperationError".
 func Errorf(name, format string, args ...any) *Error {
 	return &Error{name, fmt.Sprintf(format, args...)}
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// charset is a character encoding. decode returns the decoded string, any incomplete trailing bytes unless end is set,
-// and whether the input was valid.
+// charset is a character encoding. Its decode function returns the decoded text and reports whether the input was
+// valid. Unless end marks the final chunk, the bytes of an incomplete last character are returned in rest.
 type charset struct {
 	name   string
 	decode func(data []byte, end bool) (text string, rest []byte, ok bool)
@@ -30,13 +30,13 @@ type charset struct {
 // newCharset returns the charset for a label of the Encoding standard, or nil.
 func newCharset(label string) *charset {
 	if strings.ContainsFunc(label, func(r rune) bool { return r > unicode.MaxASCII || r == '\v' }) {
-		return nil // htmlindex would trim or fold it
+		return nil // htmlindex would trim or case-fold these characters and accept an invalid label
 	}
 	enc, err := htmlindex.Get(label)
 	if err != nil {
 		return nil
 	}
-	name, _ := htmlindex.Name(enc) // it knows what Get returns
+	name, _ := htmlindex.Name(enc) // cannot fail for an encoding returned by Get
 	switch name {
 	case "replacement":
 		return nil
@@ -94,7 +94,7 @@ func decodeSingleByte(table *charmap.Charmap) func(data []byte, end bool) (text 
 		ok = true
 		for _, c := range data {
 			r := table.DecodeByte(c)
-			if r == utf8.RuneError && c < 0xa0 { // the standard maps these to the C1 controls
+			if r == utf8.RuneError && c < 0xa0 { // the standard maps unassigned bytes below 0xa0 to C1 controls
 				r = rune(c)
 			}
 			ok = ok && r != utf8.RuneError
@@ -128,8 +128,8 @@ type decoder struct {
 	charset          *charset
 	fatal, ignoreBOM bool
 
-	rest    []byte // of the stream, not decoded yet
-	started bool   // whether the stream has had its first character
+	rest    []byte // bytes of an incomplete character at the end of the previous chunk
+	started bool   // whether the first character of the stream has been decoded
 }
 
 var _ goja.DynamicObject = (*decoder)(nil)

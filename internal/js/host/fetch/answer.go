@@ -17,12 +17,12 @@ import (
 // Answer is a Response that a hook has returned, to be sent to the client. Its content comes either from Body or, if
 // the script streams it, from Pump. It may also have no content.
 type Answer struct {
-	// Status is the status code, from 200 to 599, or 101 with a Socket.
+	// Status is the status code, from 200 to 599, or 101 if Socket is set.
 	Status int
 	// Header is a copy that the caller owns. It excludes the hop-by-hop headers of a fetched response.
 	Header http.Header
-	// Body is nil if the script streams the content or there is none. It may be read on any goroutine, even after the
-	// call has ended, and must be closed.
+	// Body is nil if the script streams the content or the response has no content. Body may be read on any goroutine,
+	// even after the call has ended, and must be closed.
 	Body io.ReadCloser
 	// Size is the length of the content, or -1 if unknown.
 	Size int64
@@ -30,15 +30,19 @@ type Answer struct {
 	Socket io.ReadWriteCloser
 
 	stream *goja.Object // the source for Pump, or nil
-	copied bool         // Content-Encoding is that of another body
+	copied bool         // Content-Encoding appears to be copied from the response that this Answer replaces
 }
 
 // ErrNetwork reports that a hook returned Response.error(), which cannot be sent.
 var ErrNetwork = errors.New("the response is a Response.error()")
 
-// AnswerOf converts v to an Answer, or returns nil if v is not a Response. It marks the body as used. If the body comes
-// from fetch, that request is then canceled with ctx, which should be the client's, instead of with the call.
-// replaced is the Content-Encoding of a response that v replaces, whose headers the script may have copied.
+// AnswerOf converts v to an Answer and marks its body as used. It returns nil if v is not a Response.
+//
+// ctx should be the context of the client's request. If the body comes from fetch, the outgoing request outlives the
+// hook call and is canceled when ctx is done.
+//
+// If v replaces another response, replaced holds the Content-Encoding of that response. It is used to detect that the
+// script copied the header to a different body.
 func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, error) {
 	r, ok := native.Data[*Response](v)
 	if !ok {
@@ -72,8 +76,9 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 	return a, nil
 }
 
-// setContent makes b the content. It goes through the script if it has to be encoded, or if it is the response to a
-// request whose body the script is still producing.
+// setContent sets b as the content of the Answer. It normally sets Body, but selects Pump whenever the VM is still
+// needed: if b is a script's stream, if b is a reader that may need compression, or if b comes from a fetch whose
+// request body the script is still producing.
 func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 	coding := declaresCoding(a.Status, a.Header) && (b.src == nil || !b.src.coded)
 	if coding && a.copied && b.src != nil {
@@ -100,7 +105,7 @@ func (a *Answer) Buffered() bool {
 	return !streamed && a.stream == nil && a.Socket == nil
 }
 
-// Echoes reports whether Body is that of the incoming request.
+// Echoes reports whether Body reads directly from the body of the incoming request.
 func (a *Answer) Echoes() bool {
 	s, ok := a.Body.(*source)
 	return ok && s.x == nil
@@ -109,10 +114,11 @@ func (a *Answer) Echoes() bool {
 // Scripted reports whether the script streams the content, so that the caller must use Pump.
 func (a *Answer) Scripted() bool { return a.stream != nil }
 
-// Pump passes each chunk that the script produces to write, on the VM's goroutine; write must not retain it. Pump
-// returns a promise that is fulfilled when all chunks are written, or rejected with the error of write or of the
-// stream. Until the first write, it may change Header and Size. It must be called during the call, which must then
-// await the promise:
+// Pump passes each chunk that the script produces to write, on the VM's goroutine. write must not retain the chunk.
+// Pump may change Header and Size until the first write.
+//
+// The returned promise is fulfilled when all chunks are written, and rejected if write or the stream fails. Call Pump
+// and await the promise before the hook call ends:
 //
 //	var sent goja.Value
 //	err := run.Do(func() error {
@@ -141,7 +147,7 @@ func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
 	})
 }
 
-// Cancel tells the script that the content that it streams is not needed.
+// Cancel cancels the script's body stream. Call it when the content will not be sent.
 func (a *Answer) Cancel(vm *js.VM) { stream.Cancel(vm, a.stream) }
 
 // hopByHop lists the headers that apply to a single connection.

@@ -20,8 +20,8 @@ type body struct {
 	shared bool         // data is shared with a clone
 	src    *source      // the content, if there is no stream
 	stream *goja.Object // the ReadableStream exposed to the script, or nil
-	length int64        // of stream, or 0 if unknown; set by take
-	done   bool         // consumed or transferred
+	length int64        // length of stream in bytes, or 0 if unknown; set by take
+	done   bool         // the content has been consumed or moved to another body
 }
 
 var (
@@ -74,7 +74,7 @@ func (c *classes) bodyOf(what string, v goja.Value) (b *body, kind string) {
 	return nil, ""
 }
 
-// open returns the stream of a body.
+// open returns the body's ReadableStream, creating it on first use.
 func (b *body) open(vm *js.VM) *goja.Object {
 	switch {
 	case b.stream != nil:
@@ -91,7 +91,8 @@ func (b *body) open(vm *js.VM) *goja.Object {
 	return b.stream
 }
 
-// content is a reader whose bytes can be recovered from the stream that wraps it.
+// content is a reader over an in-memory body. It keeps the byte slice so that take can get the bytes back from an
+// unread stream without copying them.
 type content struct {
 	*bytes.Reader
 	data []byte
@@ -168,7 +169,7 @@ func reads(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
 	return readsTyped(func(vm *js.VM, data []byte, _ string) goja.Value { return convert(vm, data) })
 }
 
-// readsText is like reads, but rejects a body that could not be decoded.
+// readsText is like reads, but the method rejects a fetched response with an unsupported Content-Encoding.
 func readsText(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
 	read := reads(convert).Call
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {

@@ -45,8 +45,8 @@ func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	vm := c.vm
 	r, w := io.Pipe()
-	context.AfterFunc(x.ctx, func() { _ = r.CloseWithError(context.Cause(x.ctx)) }) // or net/http waits for more
-	gone := false                                                                   // whether the reader of r has stopped
+	context.AfterFunc(x.ctx, func() { _ = r.CloseWithError(context.Cause(x.ctx)) }) // unblocks reads by net/http
+	gone := false                                                                   // whether net/http has stopped reading r
 	x.piping = true
 	sent := stream.Each(vm, b.stream, func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
@@ -61,19 +61,19 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 		})
 	}, func() goja.Value {
 		x.piping = false
-		_ = w.Close() // it cannot fail
+		_ = w.Close() // closing a pipe cannot fail
 		return goja.Undefined()
 	})
 	native.Catch(vm, sent, func(reason goja.Value) {
 		if x.piping = false; !gone {
-			_ = w.CloseWithError(errAborted) // it cannot fail
+			_ = w.CloseWithError(errAborted) // closing a pipe cannot fail
 			x.abort(reason)
 		}
 	})
 	return r
 }
 
-// outgoing returns the headers to send: those of r, except the ones that net/http controls.
+// outgoing returns a copy of r's headers for sending, without the headers that net/http controls.
 func (r *Request) outgoing() http.Header {
 	h := r.header.Clone()
 	for _, name := range hopByHop {
@@ -93,7 +93,7 @@ func (r *Request) outgoing() http.Header {
 	return h
 }
 
-// upgrades reports whether r passes on the WebSocket handshake of a client to which the running hook has to respond.
+// upgrades reports whether r is a WebSocket handshake and the running hook may upgrade its client's connection.
 func (r *Request) upgrades() bool {
 	scope, ok := r.c.vm.Scope().(interface{ MayUpgrade() bool })
 	return ok && r.method == http.MethodGet && strings.EqualFold(r.header.Get("Upgrade"), "websocket") && scope.MayUpgrade()

@@ -92,7 +92,8 @@ func (m *message) get(key string) goja.Value {
 	return nil
 }
 
-// set throws for a property of the message, which is read-only, and declines any other.
+// set handles an assignment to a Request or Response. It throws if has is true, because the built-in properties are
+// read-only. For any other property it returns false.
 func (m *message) set(kind string, has bool, key string) bool {
 	if has {
 		m.c.vm.ThrowType("%s of a %s cannot be set", key, kind)

@@ -35,7 +35,8 @@ var foreign = []string{"br", "compress", "x-compress", "dcb", "dcz", "exi", "pac
 // ErrCoding is the cause when a script reads a body with an unsupported content coding.
 var ErrCoding = errors.New("expected gzip, deflate, zstd or identity")
 
-// inflate decodes deflate with the zlib wrapper that the standard requires, or without it, as some senders omit it.
+// inflate decodes the deflate content coding. The standard requires a zlib wrapper, but some senders omit it, so raw
+// deflate data is accepted too.
 func inflate(r io.Reader) (io.Reader, error) {
 	b := bufio.NewReader(r)
 	if head, err := b.Peek(2); err == nil && (head[0]&0x0f != 8 || (int(head[0])<<8|int(head[1]))%31 != 0) {
@@ -62,7 +63,7 @@ func Codings(encodings []string) ([]string, error) {
 	return list, nil
 }
 
-// Decode returns a reader that removes the content codings, as [Codings] lists them, from r.
+// Decode returns a reader that decompresses r. list holds the content codings in the order returned by [Codings].
 func Decode(r io.Reader, list ...string) io.Reader {
 	for _, name := range list {
 		r = &decoding{from: r, coding: name}
@@ -96,8 +97,9 @@ func (d *decoding) wrap(err error) error {
 	return fmt.Errorf("decode %s: %w", d.coding, err)
 }
 
-// decoded returns the body of a fetched response. net/http decodes only the gzip that it has asked for; this treats
-// other codings alike. A range and an unsupported coding stay as they are, with their header.
+// decoded returns the decompressed body of a fetched response. net/http decodes only gzip, and only if it requested
+// gzip itself, so the other cases are handled here. Partial content and bodies with an unsupported coding are left
+// encoded and keep their Content-Encoding header.
 func decoded(x *exchange) *source {
 	resp := x.resp
 	s := &source{r: resp.Body, size: resp.ContentLength, x: x}

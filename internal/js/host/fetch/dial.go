@@ -111,8 +111,8 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 // Forbidden returns an error if Options.Forbidden covers target, regardless of the policy.
 func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().forbidden(target) }
 
-// Minds reports whether the address matters for connections to port: whether Forbidden, or Allowed if a script chose
-// the target, may reject some addresses but not others.
+// Minds reports whether the IP address of a connection to port must be checked. This is the case if Options.Forbidden
+// has an entry with that port, or if a script chose the target (scripted) and the policy is not Any.
 func (c *Client) Minds(port uint16, scripted bool) bool {
 	r := c.rules.Load()
 	return scripted && r.Policy != Any || slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
@@ -146,7 +146,7 @@ func covers(addr, ip netip.Addr) bool {
 	}
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
-		return true // unknown, so fail closed
+		return true // the local addresses are unknown, so fail closed
 	}
 	for _, a := range addrs {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Unmap() == ip {

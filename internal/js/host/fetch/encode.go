@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// A script that sets Content-Encoding has either compressed the body, or expects the runtime to, as Cloudflare Workers
-// does. The first bytes tell which.
+// Magic numbers of compression formats. A script that sets Content-Encoding may have compressed the body itself, or may
+// expect the runtime to compress it, as Cloudflare Workers does. The first bytes of the body distinguish the two cases.
 
 const (
 	gzipMagic     = "\x1f\x8b"
@@ -19,19 +19,21 @@ const (
 	zstdSkippable = "\x2a\x4d\x18" // follows the first byte of a skippable frame
 )
 
-// encoder writes a body so that it agrees with its Content-Encoding. It changes the Answer before its first write.
+// encoder makes a response body consistent with its Content-Encoding, by compressing the body or removing the header if
+// necessary. Any change to the Answer's Header or Size happens before the first call of emit.
 type encoder struct {
 	answer *Answer
 	vm     *js.VM
 	emit   func([]byte) error
 
-	head    []byte // held until it shows the coding
+	head    []byte // the first bytes, buffered until there are enough to detect the format
 	decided bool
-	zip     *gzip.Writer // nil unless it compresses
+	zip     *gzip.Writer // nil if the body is passed through unchanged
 	zipped  bytes.Buffer
 }
 
-// write sends a chunk at once, because it may be an event. last ends the body.
+// write encodes a chunk and flushes it immediately, because the chunk may be a server-sent event. last marks the end of
+// the body.
 func (e *encoder) write(p []byte, last bool) error {
 	if !e.decided {
 		if p = append(e.head, p...); !last && (len(p) == 0 || string(p) == gzipMagic[:1]) {
@@ -43,7 +45,7 @@ func (e *encoder) write(p []byte, last bool) error {
 	if e.zip != nil {
 		e.zipped.Reset()
 		e.vm.Work(len(p), func() {
-			if _, _ = e.zip.Write(p); last { // a buffer does not fail
+			if _, _ = e.zip.Write(p); last { // writing to a bytes.Buffer cannot fail
 				_ = e.zip.Close()
 			} else {
 				_ = e.zip.Flush()
@@ -72,7 +74,7 @@ func (e *encoder) decide(head []byte) {
 	}
 }
 
-// isText reports whether a body begins with text, which no compressed format does.
+// isText reports whether head, the start of a body, looks like plain text and therefore is not compressed.
 func isText(head []byte) bool {
 	const sample = 256
 	if len(head) == 1 || string(head) == "x^" { // may be empty Brotli, or a zlib header

@@ -19,7 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/abort"
 )
 
-// userAgent is sent when a script sets no other.
+// userAgent is the User-Agent header of requests for which the script sets none.
 const userAgent = "DGate-Client/1.0"
 
 // maxHeader is the maximum size of a response header, in bytes.
@@ -33,9 +33,9 @@ type Policy uint8
 
 // The policies. All of them block the addresses in Options.Forbidden.
 const (
-	Any    Policy = iota // everywhere
-	Public               // addresses of the public internet only
-	Off                  // nowhere
+	Any    Policy = iota // allows all addresses
+	Public               // allows only public internet addresses
+	Off                  // allows no connections
 )
 
 // ParsePolicy reads the name of a policy: any, public or off.
@@ -55,8 +55,8 @@ func ParsePolicy(name string) (Policy, error) {
 type Options struct {
 	// Policy selects the allowed addresses. Default: Any.
 	Policy Policy
-	// Forbidden lists addresses that scripts must never reach, such as Caddy's admin
-	// endpoint. An unspecified address (0.0.0.0, ::) stands for all of this machine's.
+	// Forbidden lists addresses that scripts must never reach, such as Caddy's admin endpoint. An unspecified address
+	// (0.0.0.0, ::) stands for every local address.
 	Forbidden []netip.AddrPort
 	// Network, if not nil, replaces the real network, for module tests. The other options do not apply to it.
 	Network Network
@@ -73,7 +73,7 @@ type Client struct {
 	// Services resolves the services that scripts can call by name. It may be nil, and must not change while scripts
 	// run.
 	Services Services
-	// Instead handles all requests if it is not nil. It must not change while scripts run.
+	// Instead, if not nil, replaces the normal transports for all requests. It must not change while scripts run.
 	Instead http.RoundTripper
 
 	rules  atomic.Pointer[rules]
@@ -136,8 +136,9 @@ func (c *Client) fetch(vm *js.VM, call goja.FunctionCall) goja.Value {
 	})
 }
 
-// send sends the request that read builds from the arguments, to its service if it has one. Invalid arguments reject
-// the promise instead of throwing.
+// send calls read to build a request, sends the request, and returns a promise of the response. If read also returns a
+// service, the request uses that service's transport. If read throws because of invalid arguments, the promise is
+// rejected.
 func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	var req *Request
 	var to *service
@@ -149,7 +150,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	case vm.Scope() != nil:
 	case vm.Call() != 0:
 		vm.ThrowType("fetch is not available while a module is being loaded: call it in a hook")
-	default: // a continuation of a call that has ended
+	default: // the script is running a callback left over from a call that has ended
 		return rejected(vm, vm.Error(typeError("request is finished")))
 	}
 	if req.signal != nil {
@@ -159,7 +160,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	}
 	content, err := req.body.take(vm)
 	if err == nil && to == nil && c.rules.Load().Policy == Off {
-		err = errOff // before any DNS lookup
+		err = errOff // fail early to avoid a DNS lookup
 	}
 	if err != nil {
 		return rejected(vm, vm.Error(err))
@@ -204,7 +205,7 @@ func (c *Client) clientFor(redirect string) *http.Client {
 // do sends the request and waits for the response headers.
 func (x *exchange) do(client *http.Client, r *http.Request) error {
 	begin := time.Now()
-	resp, err := client.Do(r) //nolint:bodyclose // the end of the exchange closes it
+	resp, err := client.Do(r) //nolint:bodyclose // exchange.end closes the body
 	if err != nil {
 		err = x.failed(unplaced(r, err))
 		x.end()
@@ -215,7 +216,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 	}
 	x.resp, x.took = resp, time.Since(begin)
 	if resp.StatusCode == http.StatusSwitchingProtocols {
-		context.AfterFunc(x.ctx, func() { _ = resp.Body.Close() }) // net/http no longer watches the context
+		context.AfterFunc(x.ctx, func() { _ = resp.Body.Close() }) // net/http ignores the context after an upgrade
 	}
 	x.redirected = resp.Request.URL.String() != r.URL.String()
 	return nil
@@ -228,7 +229,7 @@ func typeError(text string) error { return &js.TypeError{Message: text} }
 // of a 101 response is the connection, which the caller must close.
 func (c *Client) Upgrade(r *http.Request) (*http.Response, error) {
 	if c.rules.Load().Policy == Off {
-		return nil, errOff // before any DNS lookup
+		return nil, errOff // fail early to avoid a DNS lookup
 	}
 	if _, set := r.Header["User-Agent"]; !set {
 		r = r.Clone(r.Context())

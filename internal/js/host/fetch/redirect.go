@@ -8,8 +8,8 @@ import (
 )
 
 // redirected prepares the next request of a redirect according to https://fetch.spec.whatwg.org/#http-redirect-fetch.
-// By default, net/http changes the method in more cases, sends credentials to other ports, and puts the whole URL in
-// Referer.
+// The default behavior of net/http differs from that standard: it changes the method in more cases, sends credentials
+// to other ports, and puts the whole URL in Referer.
 func redirected(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return errors.New("stopped after 20 redirects")

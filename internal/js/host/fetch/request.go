@@ -25,9 +25,9 @@ type Request struct {
 	method   string
 	url      *url.URL
 	redirect string        // follow, manual or error
-	timeout  time.Duration // of fetch; 0: none
-	signal   *goja.Object  // an AbortSignal, or nil until there is one
-	leaves   func(func())  // RequestInit.Leaves
+	timeout  time.Duration // the timeout option of fetch; 0 means no timeout
+	signal   *goja.Object  // the AbortSignal; nil until the script passes or reads a signal
+	leaves   func(func())  // registers a callback for client disconnects; see RequestInit.Leaves
 	host     string        // Host of an incoming request; empty if a script created it
 }
 
@@ -63,7 +63,7 @@ func (r *Request) newSignal() *goja.Object {
 		settle := js.Subscribe(vm)
 		r.leaves(func() {
 			settle(func() {
-				js.Retire(vm) // the signal may abort work that requests share
+				js.Retire(vm) // aborting may break work that later requests on this VM share
 				abort.Abort(vm, signal)
 			})
 		})
@@ -109,7 +109,7 @@ func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 	return r
 }
 
-// given reports whether options has a property other than undefined. null counts as present.
+// given reports whether options[key] is set to a value other than undefined. null counts as set.
 func given(options goja.Value, key string) bool {
 	obj, ok := options.(*goja.Object)
 	if !ok {
@@ -204,7 +204,7 @@ func (m *message) setBody(what string, v goja.Value) {
 }
 
 func (r *Request) redirectOption(what string, obj *goja.Object) {
-	for _, name := range []string{"redirects", "redirect"} { // the gateway's name, then the standard's
+	for _, name := range []string{"redirects", "redirect"} { // the standard name "redirect" comes last, so it wins
 		v := obj.Get(name)
 		if native.Missing(v) {
 			continue
@@ -245,11 +245,12 @@ type RequestInit struct {
 	Body io.Reader
 	// Size is the length of the body, or -1 if unknown.
 	Size int64
-	// TooLarge is the rejection reason for buffering a body that exceeds the limit. Default: a generic error.
+	// TooLarge is the error that a script gets when it buffers a body that exceeds the limit. If TooLarge is nil, a
+	// generic error is used.
 	TooLarge error
-	// Leaves is called when the script first accesses the request's signal. It must arrange to call gone, at most once
-	// and from any goroutine, when the client disconnects; that aborts the signal. It is nil if disconnects cannot be
-	// detected.
+	// Leaves registers gone as a callback for when the client disconnects. gone aborts the request's signal, and may be
+	// called at most once, from any goroutine. Leaves is called when the script first accesses the signal, and is nil
+	// if disconnects cannot be detected.
 	Leaves func(gone func())
 }
 
@@ -270,12 +271,13 @@ func NewRequest(vm *js.VM, init RequestInit) *goja.Object {
 	return c.requests().Object(r)
 }
 
-// incoming records the Host of the incoming request that a call has accessed. If a script copies it along with the
-// other headers, it would be wrong for another destination.
+// incoming records the Host of the incoming request that a script last accessed. Scripts often copy all incoming
+// headers to an outgoing request. fetch must recognize and drop the copied Host, which would be wrong for another
+// destination.
 type incoming struct {
 	call    uint64
 	host    string
-	earlier string // for code that an earlier call has left
+	earlier string // the Host of an earlier call, whose callbacks may still run
 }
 
 // saw records the Host of an incoming request.

@@ -79,7 +79,7 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 		status:  resp.StatusCode, statusText: reason(resp), kind: "basic", url: resp.Request.URL.String(), x: x,
 	}
 	switch {
-	case r.status == http.StatusSwitchingProtocols: // the connection is for AnswerOf
+	case r.status == http.StatusSwitchingProtocols: // leave the connection open for AnswerOf to take
 	case resp.Body != http.NoBody:
 		r.body = &body{src: decoded(x)}
 	default:

@@ -17,7 +17,7 @@ import (
 )
 
 // Services resolves a service in a namespace to its base URL and its transport. The error is shown to the script's
-// author. It may block until the services are available.
+// author. The function may block until the services are available.
 type Services func(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, _ error)
 
 // service is the destination of a request to a named service.
@@ -75,8 +75,8 @@ const maxLoops = 10
 // loopHeader is the loop detection header of RFC 8586.
 const loopHeader = "Cdn-Loop"
 
-// countLoop extends the incoming request's CDN-Loop header for r, and throws at maxLoops: a service may lead back to
-// the route whose script calls it.
+// countLoop sets r's CDN-Loop header to the incoming request's value plus one hop. It throws if there are already
+// maxLoops hops. A loop can occur because a service may point back to the calling route.
 func (r *Request) countLoop(vm *js.VM, what string) {
 	var before []string
 	if of, ok := vm.Scope().(interface{ Loops() []string }); ok {
@@ -93,8 +93,9 @@ func (s *service) has(u *url.URL) bool {
 	return sameOrigin(s.base, u) && (u.EscapedPath() == s.base.EscapedPath() || strings.HasPrefix(u.EscapedPath(), s.base.EscapedPath()+"/"))
 }
 
-// unplaced removes the URL from the error of a service request, because it names the first upstream and another one may
-// have failed. From other URLs it removes the query, which often holds a secret.
+// unplaced removes misleading or sensitive parts of the URL from a request error. For a service request, it removes the
+// whole URL, which names the first upstream even if a different upstream failed. For other requests, it removes the
+// query, which often contains a secret.
 func unplaced(r *http.Request, err error) error {
 	at, ok := errors.AsType[*url.Error](err)
 	switch {

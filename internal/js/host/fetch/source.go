@@ -15,17 +15,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// exchange is an outgoing request and its response. It is canceled at its timeout, or when its call ends unless keep
-// was called.
+// exchange is an outgoing request and its response. It is canceled when its timeout expires. Unless keep was called, it
+// is also canceled when the hook call ends.
 type exchange struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	release func() bool // detaches it from the call's context
-	timer   *time.Timer // nil if there is no limit
+	release func() bool // detaches the exchange from the call's context
+	timer   *time.Timer // enforces the timeout; nil if there is no timeout
 	reason  goja.Value  // the script's abort reason, or nil
 	piping  bool        // the script is still producing the request body
 
-	aborted func(reason goja.Value) // rejects the promise of the response; nil before there is one
+	aborted func(reason goja.Value) // rejects the promise returned by fetch; nil until that promise exists
 
 	resp       *http.Response
 	redirected bool
@@ -91,7 +91,7 @@ type networkError struct{ err error }
 func (e *networkError) Error() string   { return e.err.Error() }
 func (e *networkError) Unwrap() []error { return []error{&js.TypeError{Message: e.err.Error()}, e.err} }
 
-// source is a body that is backed by a Go reader: that of a fetched response or of a hook's incoming request.
+// source is a body that is backed by a Go reader. It belongs to a fetched response or to a hook's incoming request.
 type source struct {
 	r     io.Reader
 	size  int64     // -1 if unknown
@@ -137,7 +137,7 @@ func (s *source) all(limit int64, bodies *js.Bodies) ([]byte, error) {
 	return data, err
 }
 
-// async runs all off the event loop, and returns a promise of the converted data.
+// async reads the whole source without blocking the event loop, and returns a promise of the converted data.
 func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	type result struct {
 		data []byte
@@ -145,7 +145,7 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 	}
 	bodies := vm.BodiesFor(s.size)
 	if body, ok := s.r.(interface{ Arrived() bool }); ok && bodies == nil && s.x != nil && s.x.ctx.Err() == nil && body.Arrived() {
-		return native.Promise(vm, func() goja.Value { // no goroutine is needed
+		return native.Promise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.all(limit, nil)
 			if err != nil {
 				s.fail(vm, err)
@@ -172,7 +172,7 @@ func (s *source) fail(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
 		panic(s.x.reason)
 	}
-	if errors.Is(err, context.Canceled) { // a variable has kept the response of an earlier call
+	if errors.Is(err, context.Canceled) { // the script kept a response from an earlier call in a variable
 		js.Retire(vm)
 	}
 	vm.Throw(err)

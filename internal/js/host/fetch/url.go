@@ -14,7 +14,8 @@ var (
 	errScheme = errors.New("expected one that begins with http:// or https://")
 )
 
-// notInURI matches an escape, or a character that the URL standard leaves in a path or fragment and RFC 3986 forbids.
+// notInURI matches the characters %, | and ^, which RFC 3986 forbids but the WHATWG URL parser may leave unescaped. It
+// also matches complete percent-escapes, so that escapeStrict can skip them.
 var notInURI = regexp.MustCompile(`%[[:xdigit:]]{2}|[%|^]`)
 
 // parseURL reads a URL as browsers do.
@@ -41,8 +42,8 @@ func parseURL(raw string) (*url.URL, error) {
 	return u, nil
 }
 
-// escapeStrict escapes what net/url does not keep. It rejects a lone %, and for the other characters it encodes the
-// decoded path again, which turns %2F into a slash.
+// escapeStrict percent-encodes the characters that net/url mishandles. net/url rejects a lone %. If a path contains |
+// or ^, net/url decodes and re-encodes the whole path, which turns %2F into a slash.
 func escapeStrict(s string) string {
 	if !strings.ContainsAny(s, "%|^") {
 		return s

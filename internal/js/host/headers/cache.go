@@ -20,10 +20,10 @@ type cache struct {
 	vm      *js.VM
 	members native.Members[*cache]
 	proto   *goja.Object
-	names   map[string]string // as written by scripts → canonical
+	names   map[string]string // maps header names as scripts spell them to their canonical form
 	empty   goja.Value
 	class   *native.Made // nil until Headers is first used
-	last    *View        // the view of the last method lookup, and so the likely next receiver
+	last    *View        // the View on which a method was last looked up; probably the next receiver
 }
 
 type cacheKey struct{}
@@ -39,8 +39,8 @@ func cacheOf(vm *js.VM) *cache {
 	}).(*cache)
 }
 
-// Forget makes the VM keep no reference to the views it has seen. Call it when a
-// call has ended, so that an idle VM does not hold on to the last request.
+// Forget drops the VM's reference to the most recently used View. Call it when a hook call has ended, so that an idle
+// VM does not keep the last request in memory.
 func Forget(vm *js.VM) { cacheOf(vm).last = nil }
 
 // prototype returns a prototype with Symbol.iterator, which dynamic objects cannot have themselves.
@@ -83,8 +83,8 @@ func Value(vm *js.VM, v goja.Value) string {
 	return strings.Trim(Line(native.Text(v)), " \t")
 }
 
-// Location percent-encodes the bytes of a redirect target that a URI cannot have: spaces, control characters and
-// those beyond ASCII. Existing escapes stay.
+// Location percent-encodes the spaces, control characters and non-ASCII bytes in a redirect target, because a URI
+// cannot contain them. Existing escapes are left unchanged.
 func Location(target string) string {
 	return text.PercentEncode(strings.TrimSpace(target), "")
 }
@@ -108,7 +108,7 @@ func Line(s string) string {
 	}, s)
 }
 
-// values turns an assigned value into values: an array becomes one per item.
+// values converts v to a list of header values. An array yields one value per element.
 func (c *cache) values(v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
 	if !ok || js.ClassName(obj) != "Array" {

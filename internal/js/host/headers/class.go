@@ -16,7 +16,8 @@ func Global() js.Global {
 	return js.Global{Name: "Headers", New: func(vm *js.VM) goja.Value { return cacheOf(vm).headers().Constructor }}
 }
 
-// Web returns a Headers object backed by h. A view keeps the VM and the class of its first use.
+// Web returns a standard Headers object backed by h. The object is created on the View's first use, so later calls
+// cannot change its VM or class.
 func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.c, v.web = cacheOf(vm), true
@@ -39,8 +40,8 @@ func (c *cache) headers() *native.Made {
 	return c.class
 }
 
-// webMethods are the methods of Headers. The nonstandard ones match the gateway's other header objects: add, clone,
-// del, and values with a name.
+// webMethods are the methods of Headers. The nonstandard methods add, clone, del and values(name) exist for consistency
+// with the gateway's other header objects.
 var webMethods = map[string]native.Method[*cache]{
 	"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		name := c.asked("get", call)

@@ -24,12 +24,13 @@ type View struct {
 	guard Guard
 	obj   *goja.Object
 	h     http.Header
-	web   bool // whether it is a Headers instance
+	web   bool // whether obj is an instance of the standard Headers class
 }
 
 var _ goja.DynamicObject = (*View)(nil)
 
-// Open binds the view to h and returns its object. A view stays on the VM of its first Open. guard may be nil.
+// Open binds the View to h and returns its JavaScript object. Only the first call uses vm and guard; later calls reuse
+// the object. guard may be nil.
 func (v *View) Open(vm *js.VM, guard Guard, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.c, v.guard = cacheOf(vm), guard
@@ -56,7 +57,7 @@ func (v *View) Get(key string) goja.Value {
 		}
 	}
 	if v.method(key) {
-		return nil // its prototype has it
+		return nil // let goja find the method on the prototype
 	}
 	values := v.h[v.c.canonical(key)]
 	switch len(values) {
@@ -119,7 +120,7 @@ func (v *View) Keys() []string {
 	return names
 }
 
-// each calls fn for every header, sorted by name. It calls it once per value for Set-Cookie, whose values cannot be
+// each calls fn for every header, sorted by name. It calls fn once per value for Set-Cookie, whose values cannot be
 // joined.
 func (v *View) each(fn func(name, value string)) {
 	for _, name := range v.Keys() {

@@ -18,7 +18,7 @@ type Host struct {
 	Limits  js.Limits
 	// Prelude is prepended to every snippet, usually for imports.
 	Prelude string
-	// Namespace is the one that snippets belong to.
+	// Namespace is the DGate namespace in which snippets run.
 	Namespace string
 }
 
@@ -27,7 +27,8 @@ type scope struct{ namespace string }
 // Namespace returns the namespace, for host modules that keep data per namespace.
 func (s scope) Namespace() string { return s.namespace }
 
-// Case is a snippet, the body of an async function, with its expected result as JSON or its expected error message.
+// Case is a test case. Code is the body of an async function, Want is its expected result as JSON, and Err is its
+// expected error message.
 type Case struct{ Code, Want, Err string }
 
 // Run runs the cases.
@@ -59,7 +60,7 @@ func (h Host) limits() js.Limits {
 	return h.Limits
 }
 
-// Load loads a module whose top level is code, and returns its error message, if any.
+// Load runs code as the top level of a module. It returns the error message, or "" on success.
 func (h Host) Load(tb testing.TB, code string) string {
 	tb.Helper()
 	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: h.Modules, Globals: h.Globals})

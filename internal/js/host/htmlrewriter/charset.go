@@ -41,14 +41,14 @@ func (c charset) decode(s string) string {
 	case c.legacy == nil:
 		return native.UTF8([]byte(s))
 	}
-	s, _ = c.legacy.NewDecoder().String(s) // it replaces what it cannot decode
+	s, _ = c.legacy.NewDecoder().String(s) // cannot fail: invalid bytes become U+FFFD
 	return s
 }
 
-// encode writes characters that the encoding lacks as character references.
+// encode converts s to the document's encoding. Unsupported characters become HTML character references.
 func (c charset) encode(s string) string {
 	if c.legacy != nil {
-		s, _ = encoding.HTMLEscapeUnsupported(c.legacy.NewEncoder()).String(s) // so it cannot fail
+		s, _ = encoding.HTMLEscapeUnsupported(c.legacy.NewEncoder()).String(s) // cannot fail: unsupported runes are escaped
 	}
 	return s
 }

@@ -1,5 +1,6 @@
-// Package htmlrewriter is the global HTMLRewriter, with the API of Cloudflare Workers. Package markup does the
-// rewriting, this one calls the handlers, and a class in JavaScript connects the streams and awaits promises.
+// Package htmlrewriter implements the global HTMLRewriter, with the API of Cloudflare Workers. Package markup does the
+// rewriting, and this package calls the script's handlers. A class written in JavaScript connects the streams and
+// awaits promises.
 package htmlrewriter
 
 import (
@@ -43,13 +44,13 @@ var script = native.NewScript("HTMLRewriter", source, native.Needs(
 	}),
 ))
 
-// Global returns the class.
+// Global returns the HTMLRewriter class.
 func Global() js.Global { return script.Exports("HTMLRewriter")[0] }
 
-// maxRules bounds the calls of on and onDocument, as each element is tested against every selector.
+// maxRules limits the number of rules per rewriter, because each element is tested against every selector.
 const maxRules = 1000
 
-// rule is one call of on or onDocument.
+// rule holds the selector and handlers that a script passed to HTMLRewriter.on or HTMLRewriter.onDocument.
 type rule struct {
 	native.Opaque
 	markup.Rule
@@ -85,7 +86,7 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().NewDynamicObject(r)
 }
 
-// session is the rewriting of one document.
+// session holds the state for rewriting one document.
 type session struct {
 	native.Opaque
 	vm      *js.VM
@@ -94,12 +95,12 @@ type session struct {
 	rules   []*rule
 	read    goja.Callable // read(content, fill) passes the text of a stream or Response to fill, and returns a promise
 	doc     *markup.Rewriter
-	fresh   bool // there is new input
+	fresh   bool // input has arrived or ended since the last call of advance
 
 	unit    *markup.Unit // the unit that handlers may change, or nil
-	object  goja.Value   // its JavaScript object
-	called  int          // how many of its handlers have been called
-	reading []goja.Value // promises of content that was inserted
+	object  goja.Value   // the JavaScript object for unit
+	called  int          // the number of handlers already called for unit
+	reading []goja.Value // promises for inserted content that is still being read
 }
 
 func sessionOf(call goja.FunctionCall) *session {
@@ -127,8 +128,8 @@ func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().NewDynamicObject(s)
 }
 
-// run calls handlers until it has to pause. It returns a promise to wait for, or why it has paused: "input", "output"
-// or "done".
+// run calls handlers until it has to pause. It returns either a promise that the caller must await, or a string:
+// "input" if more input is needed, "output" if the output must be taken first, or "done".
 func (s *session) run() goja.Value {
 	for {
 		if handler, this := s.nextHandler(); handler != nil {
@@ -172,7 +173,7 @@ func (s *session) nextHandler() (handler goja.Callable, this goja.Value) {
 	return nil, nil
 }
 
-// advance moves to the next unit. Like decoding, scanning a large token is not charged to the CPU limit.
+// advance moves to the next unit. The time spent scanning large input is not charged to the CPU limit.
 func (s *session) advance() {
 	size := 0
 	if s.fresh {

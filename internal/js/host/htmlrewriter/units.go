@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// shapes describes the objects that handlers get.
+// shapes lists the JavaScript class name, properties and methods for each kind of unit.
 var shapes = map[markup.Kind]struct {
 	name                string
 	properties, methods []string
@@ -36,7 +36,7 @@ func classesOf(vm *js.VM) *classes {
 	return vm.Value(classesKey{}, func(*js.VM) any { return &classes{map[markup.Kind]*goja.Object{}} }).(*classes)
 }
 
-// object returns the object of a session's current unit.
+// object returns a new JavaScript object for the session's current unit.
 func (c *classes) object(s *session) goja.Value {
 	vm, kind := s.vm, s.unit.Kind
 	proto := c.prototypes[kind]
@@ -69,7 +69,8 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 	return proto
 }
 
-// methods return nil for "this".
+// methods implements the JavaScript methods of units. If a function returns nil, the script receives "this", which
+// allows chaining.
 var methods = map[string]func(*view, goja.FunctionCall) goja.Value{
 	"before":               inserting((*markup.Unit).Before),
 	"after":                inserting((*markup.Unit).After),
@@ -106,7 +107,7 @@ var methods = map[string]func(*view, goja.FunctionCall) goja.Value{
 
 var escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
-// inserting returns a method with the parameters content and options.
+// inserting wraps insert as a JavaScript method that takes the arguments (content, options).
 func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.FunctionCall) goja.Value {
 	return func(v *view, call goja.FunctionCall) goja.Value {
 		s, content := v.s, new(markup.Content)
@@ -134,7 +135,7 @@ func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.Func
 	}
 }
 
-// view is a unit as a script sees it.
+// view exposes a unit to scripts as a goja.DynamicObject.
 type view struct {
 	s *session
 	*markup.Unit

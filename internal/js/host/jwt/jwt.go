@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// maxPEM is the maximum size of a PEM key, in bytes. Large keys are slow to process, and that cannot be
+	// maxPEM is the maximum size of a PEM key, in bytes. Large keys are slow to process, and the processing cannot be
 	// interrupted.
 	maxPEM = 16 << 10
-	// maxIssuers is the most issuers whose keys are cached.
+	// maxIssuers is the maximum number of issuers in the key cache.
 	maxIssuers = 100
 )
 

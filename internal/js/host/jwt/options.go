@@ -24,7 +24,8 @@ type options struct {
 	obj  *goja.Object
 }
 
-// read validates the option names. A misspelled or undefined option would otherwise silently skip a check.
+// read wraps the options argument v. It throws if an option is undefined or not listed in names, because such an error
+// would otherwise silently disable a check.
 func read(vm *js.VM, what string, v goja.Value, names ...string) options {
 	o := options{vm: vm, what: what}
 	obj, ok := v.(*goja.Object)

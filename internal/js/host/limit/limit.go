@@ -1,5 +1,5 @@
-// Package limit implements the module "dgate/limit": rate limits that scripts apply themselves. Like those of the
-// rate-limit policy, they are cluster-wide.
+// Package limit implements the module "dgate/limit": rate limits that scripts apply themselves. As with the rate-limit
+// policy, the limits are cluster-wide.
 package limit
 
 import (
@@ -35,7 +35,9 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	if o.cost == 0 {
 		claim.Cost, claim.Mode = 1, ratelimit.Peek
 	}
-	if run := rehearsal.Of(vm.Context()); run != nil { // its counters start at zero, so a lower limit may not show
+	// Record the arguments for comparison. A rehearsal's counters start at zero, so a lowered limit may not change any
+	// response.
+	if run := rehearsal.Of(vm.Context()); run != nil {
 		run.Did(rehearsal.Effect{Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, o.burst, o.cost, o.timezone}})
 	}
 	d := rehearsal.Decide(vm.Context(), limiter, &claim)
@@ -57,7 +59,7 @@ type options struct {
 	timezone    string
 }
 
-// readOptions reads the last argument of take: an object, or the burst.
+// readOptions parses the last argument of take, which is either an options object or the burst size as a number.
 func readOptions(vm *js.VM, v goja.Value, limit int) options {
 	o := options{cost: 1}
 	object, ok := v.(*goja.Object)
@@ -83,7 +85,7 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 	return o
 }
 
-// newRule returns the rule of a window, and its name in keys.
+// newRule returns the rate limit rule for the window argument, and the window's name for use in the counter key.
 func newRule(vm *js.VM, limit int, window goja.Value, o options) (ratelimit.Rule, string) {
 	if goja.IsString(window) && ratelimit.IsPeriod(window.String()) {
 		calendar, err := ratelimit.LoadCalendar(window.String(), o.timezone)

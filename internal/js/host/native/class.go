@@ -78,7 +78,8 @@ func Methods[C any](vm *js.VM, c C, table map[string]Method[C]) *goja.Object {
 	return vm.Runtime().NewDynamicObject(&lazyMethods[C]{vm: vm, c: c, members: Members[C]{Table: table}})
 }
 
-// lazyMethods is the prototype of a class's prototype. It supplies the methods that scripts have not overridden.
+// lazyMethods creates a class's methods on first use. It sits above the class's prototype in the prototype chain, so
+// scripts can override methods on the prototype.
 type lazyMethods[C any] struct {
 	vm      *js.VM
 	c       C
@@ -88,7 +89,7 @@ type lazyMethods[C any] struct {
 // Get implements goja.DynamicObject.
 func (l *lazyMethods[C]) Get(key string) goja.Value { return l.members.Get(l.vm, l.c, key) }
 
-// Set implements goja.DynamicObject: methods are replaced in the prototype.
+// Set implements goja.DynamicObject. It always fails; scripts override methods on the class's prototype instead.
 func (l *lazyMethods[C]) Set(string, goja.Value) bool { return false }
 
 // Has implements goja.DynamicObject.

@@ -6,14 +6,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// inner is the key under which a subclass instance holds the object with the Go data. On a prototype, it marks that
-// inherit has run.
+// inner is the symbol of a hidden property. On an instance of a subclass, the property holds the object with the Go
+// data. On a prototype, its presence shows that inherit has already run.
 var inner = goja.NewSymbol("data") //nolint:gochecknoglobals // symbols are compared by identity, and never change
 
-// Instance creates the result of the constructor class. properties lists the own properties of its instances.
+// Instance creates the object that the constructor class returns, backed by data. properties lists the properties that
+// data provides.
 //
-// An instance of a subclass is an ordinary object, so that its fields are not passed to data. It holds data in a
-// property, and inherits accessors for data's properties from the class's prototype.
+// If a script extends the class, the instance is an ordinary object, so that assignments to the subclass's fields do
+// not reach data. The object keeps data in a hidden property, and inherits accessors for the listed properties from the
+// class's prototype.
 func Instance(vm *js.VM, class *goja.Object, call goja.ConstructorCall, data goja.DynamicObject, properties []string) *goja.Object {
 	if call.NewTarget == nil || call.NewTarget == class {
 		return vm.NewInstance(data, call.This.Prototype())
@@ -30,7 +32,8 @@ func hide(vm *js.VM, obj *goja.Object, v goja.Value) {
 	vm.Must(obj.DefineDataPropertySymbol(inner, v, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
 }
 
-// inherit defines accessors on proto for the own properties of its dynamic instances, once.
+// inherit defines accessors on proto that forward the given properties to an instance's Go data. It does nothing if
+// proto already has them.
 func inherit(vm *js.VM, proto *goja.Object, properties []string) {
 	if proto.GetSymbol(inner) != nil {
 		return

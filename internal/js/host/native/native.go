@@ -76,7 +76,7 @@ func Invoke(fn goja.Callable, this goja.Value, args ...goja.Value) goja.Value {
 	return Rethrow(fn(this, args...))
 }
 
-// Rethrow returns v, or passes on the exception or interrupt that a call into the VM returned.
+// Rethrow returns v if err is nil. Otherwise it panics with err, to propagate a JavaScript exception or interrupt.
 func Rethrow[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -101,7 +101,8 @@ func ParseJSON(vm *js.VM, data []byte) goja.Value {
 	return v
 }
 
-// Promise calls fn and returns a promise of its result or exception. If fn returns a promise, that is the result.
+// Promise calls fn and returns a promise of its result or exception. If fn returns a promise, Promise returns it
+// unchanged.
 func Promise(vm *js.VM, fn func() goja.Value) goja.Value {
 	var v goja.Value
 	thrown := vm.Runtime().Try(func() { v = fn() })
@@ -183,7 +184,7 @@ func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 // class returns the class name of obj.
 func class(obj *goja.Object) string {
 	name := js.ClassName(obj)
-	if name == "Object" { // goja also reports this for every class newer than ES5
+	if name == "Object" { // goja also reports "Object" for every class newer than ES5
 		if tag := obj.GetSymbol(goja.SymToStringTag); goja.IsString(tag) {
 			return tag.String()
 		}
@@ -214,8 +215,8 @@ func TypeName(v goja.Value) string {
 	return "boolean"
 }
 
-// Namespace returns the namespace of the running script. Outside a hook there is none, so it throws an error that names
-// the function what.
+// Namespace returns the namespace of the running script. It throws outside a hook, where there is no namespace. what is
+// the calling function's name, for the error message.
 func Namespace(vm *js.VM, what string) string {
 	scope := vm.Scope()
 	switch {
@@ -254,8 +255,8 @@ func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 // maxTrusted is the largest declared body size for which the buffer is allocated in advance.
 const maxTrusted = 1 << 20
 
-// ReadAll is like [io.ReadAll] for a body with a declared size, or -1 if unknown. The result has little spare capacity,
-// which the memory budget would not count.
+// ReadAll is like [io.ReadAll], but preallocates the buffer for a small body. size is the declared length, or -1 if
+// unknown. Preallocating minimizes spare capacity, which the memory budget does not count.
 func ReadAll(r io.Reader, size int64) ([]byte, error) {
 	if size < 0 || size > maxTrusted {
 		return io.ReadAll(r)

@@ -21,7 +21,7 @@ func NewScript(name, source string, args func(*js.VM) []goja.Value) *Script {
 	return &Script{name, sync.OnceValue(func() *goja.Program { return goja.MustCompile(name, source, true) }), args}
 }
 
-// Needs returns the arguments for a script that takes one object with these properties.
+// Needs returns an args function for [NewScript]. The script receives one object, with exports as its properties.
 func Needs(exports ...js.Export) func(*js.VM) []goja.Value {
 	return func(vm *js.VM) []goja.Value { return []goja.Value{vm.Lazy(exports)} }
 }
@@ -62,8 +62,8 @@ func (s *Script) Call(vm *js.VM, name string, args ...goja.Value) goja.Value {
 	return Invoke(Callback(vm, name, s.Object(vm).Get(name)), goja.Undefined(), args...)
 }
 
-// Is calls the script's predicate test on v. It reports false if the script has not run, because no instance of its
-// classes can exist yet.
+// Is calls the script's function named test with v, and returns the result as a bool. If the script has not run yet, Is
+// returns false without running it, because no instance of its classes can exist.
 func (s *Script) Is(vm *js.VM, test string, v goja.Value) bool {
 	_, ok := v.(*goja.Object)
 	return ok && s.made(vm).Object != nil && s.Call(vm, test, v).ToBoolean()

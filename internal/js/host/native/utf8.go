@@ -15,7 +15,7 @@ func UTF8(b []byte) string {
 	if utf8.Valid(b) {
 		return string(b)
 	}
-	text, _ := unicode.UTF8.NewDecoder().Bytes(b) // it replaces what it cannot decode
+	text, _ := unicode.UTF8.NewDecoder().Bytes(b) // cannot fail: invalid bytes become U+FFFD
 	return string(text)
 }
 

@@ -20,7 +20,7 @@ import (
 //go:embed *.js
 var files embed.FS
 
-// module is a module that is written in JavaScript, as a function of its host dependencies.
+// module describes a module that is written in JavaScript. Its source is a function that receives the exports in needs.
 type module struct {
 	name    string
 	exports []string
@@ -52,7 +52,7 @@ func Modules(hashes []js.Export, web js.Global) []js.Module {
 
 // module converts m to a host module. The script's result is the default export.
 func (m module) module() js.Module {
-	source, _ := files.ReadFile(path.Base(m.name) + ".js") // it is embedded
+	source, _ := files.ReadFile(path.Base(m.name) + ".js") // cannot fail: the file is embedded
 	script := native.NewScript(m.name, string(source), native.Needs(m.needs...))
 	exports := []js.Export{{Name: "default", New: func(vm *js.VM) goja.Value { return script.Object(vm) }}}
 	return js.Module{Name: m.name, Exports: append(exports, script.Exports(m.exports...)...)}

@@ -1,5 +1,5 @@
-// Package nodeutil implements the most commonly used functions of Node's "util" module. It omits those for streams and
-// the command line.
+// Package nodeutil implements the most commonly used functions of Node's "util" module. It omits the functions for
+// streams and the command line.
 package nodeutil
 
 import (
@@ -18,7 +18,7 @@ import (
 // maxText is the maximum size of the result of format, in bytes.
 const maxText = 32 << 20
 
-// Module returns the module, which also re-exports others, such as TextEncoder.
+// Module returns the module "util". others lists additional exports, such as TextEncoder.
 func Module(others ...js.Export) js.Module {
 	return js.Module{Name: "util", Exports: slices.Concat([]js.Export{
 		native.Function("format", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -54,7 +54,7 @@ func newInspect(vm *js.VM) goja.Value {
 
 func inspect(vm *js.VM, v, depth goja.Value) string {
 	switch {
-	case goja.IsString(v): // quoted, like a nested string
+	case goja.IsString(v): // Inspect quotes only nested strings, so wrap the string in an array
 		return strings.TrimSuffix(strings.TrimPrefix(vm.Inspect(vm.Runtime().NewArray(v)), "[ "), " ]")
 	case depth == nil || goja.IsUndefined(depth):
 		return vm.Inspect(v)

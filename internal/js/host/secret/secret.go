@@ -20,7 +20,7 @@ type Source interface {
 
 const moduleName = "dgate/secret"
 
-// Module returns the module. A nil src has no secrets.
+// Module returns the module "dgate/secret". If src is nil, getSecret returns null for every name.
 func Module(src Source) js.Module {
 	return js.Module{Name: moduleName, Exports: []js.Export{
 		native.Function("getSecret", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -51,9 +51,9 @@ func getSecret(vm *js.VM, src Source, name goja.Value) goja.Value {
 	return vm.Runtime().ToValue(value)
 }
 
-// Prototype returns a prototype that has the secrets of the running call's namespace as properties, whenever visible
-// reports true. Each access reads the current value. They are not enumerable, so logging, serializing or spreading an
-// object that inherits them shows none.
+// Prototype returns a prototype object that exposes the secrets of the running script's namespace as properties. The
+// properties exist only while visible returns true, and each access reads the current value. They are not enumerable,
+// so logging, serializing or spreading an object does not reveal inherited secrets.
 func Prototype(vm *js.VM, visible func() bool) *goja.Object {
 	return vm.Runtime().NewDynamicObject(&properties{vm: vm, visible: visible})
 }

@@ -18,7 +18,7 @@ const maxInteger = 1<<53 - 1
 type arguments struct {
 	vm        *js.VM
 	what      string // the name of the function
-	namespace string // that the script belongs to
+	namespace string // the namespace of the calling script
 	call      goja.FunctionCall
 }
 
@@ -31,8 +31,8 @@ func (a *arguments) name(i int, expected string) string {
 	return a.wellFormed(expected, v)
 }
 
-// wellFormed converts v to a Go string, and throws if it has a lone surrogate. Replacing that with U+FFFD would yield a
-// different name.
+// wellFormed converts v to a Go string, and throws if it has a lone surrogate. Replacing the surrogate with U+FFFD
+// would yield a different name.
 func (a *arguments) wellFormed(name string, v goja.Value) string {
 	text := v.String()
 	if strings.ContainsRune(text, utf8.RuneError) && !native.WellFormed(v) {
@@ -58,7 +58,7 @@ func (a *arguments) options(i int) properties {
 	return a.object(i, "{ option: value }")
 }
 
-// properties reads the properties of an object argument. If obj is nil, all are missing.
+// properties reads the properties of an object argument. If obj is nil, every property is treated as missing.
 type properties struct {
 	*arguments
 	obj *goja.Object
@@ -75,7 +75,7 @@ func (p properties) get(name string) goja.Value {
 	return nil
 }
 
-// text returns a string property, or without if it is missing.
+// text returns a string property. The parameter without is the default for a missing property.
 func (p properties) text(name, without string) string {
 	v := p.get(name)
 	if v == nil {
@@ -120,7 +120,8 @@ func (p properties) texts(name string) []string {
 	return texts
 }
 
-// integer returns an integer property from 0 to most, or without if it is missing.
+// integer returns an integer property in the range [0, most]. The parameter without is the default for a missing
+// property.
 func (p properties) integer(name string, without, most int) int {
 	v := p.get(name)
 	if v == nil {

@@ -37,7 +37,7 @@ func collectionObject(vm *js.VM, c *resource.Collection) goja.Value {
 	return b.obj
 }
 
-// builder sets the properties of a new object, which cannot fail.
+// builder sets the properties of a new object. It ignores errors, because Set cannot fail on a new plain object.
 type builder struct {
 	vm  *js.VM
 	obj *goja.Object

@@ -10,8 +10,8 @@ import (
 // Store holds documents and collections. Its errors have a code; see package resource. Reads use this node's local
 // state without waiting for other nodes, and observe earlier writes through this Store.
 type Store interface {
-	// Document reads a document for a module in the namespace reader, and returns false if it does not exist. It is an
-	// error if the collection does not exist or is private to another namespace.
+	// Document returns a document, or false if the document does not exist. reader is the namespace of the calling
+	// module. Document fails if the collection does not exist or is private to another namespace.
 	Document(ctx context.Context, reader string, key Key) (*resource.Document, bool, error)
 	// Documents reads the documents of a collection, ordered by id.
 	Documents(ctx context.Context, reader string, page Page) ([]*resource.Document, error)
@@ -19,7 +19,7 @@ type Store interface {
 	ChangeDocuments(ctx context.Context, changes []Change) ([]*resource.Document, error)
 	// DeleteDocument removes a document if the condition holds. A missing document is not an error.
 	DeleteDocument(ctx context.Context, key Key, cond *Condition) error
-	// Collection reads a collection. It is an error if it does not exist or is private to another namespace.
+	// Collection returns a collection. It fails if the collection does not exist or is private to another namespace.
 	Collection(ctx context.Context, reader, namespace, name string) (*resource.Collection, error)
 	// PutCollection creates or replaces a collection.
 	PutCollection(ctx context.Context, c *resource.Collection) (*resource.Collection, error)
@@ -35,7 +35,7 @@ type Page struct {
 	Namespace, Collection string
 	// Offset is the number of documents to skip, and Limit the most to return.
 	Offset, Limit int
-	// MaxBytes limits the total size of their data. Exceeding it is an error.
+	// MaxBytes limits the total size of the returned documents' data. Exceeding it is an error.
 	MaxBytes int64
 }
 
@@ -51,7 +51,7 @@ type Change struct {
 	Increment map[string]int64
 	// Delete removes the document, which must exist.
 	Delete bool
-	// If must hold, unless it is nil.
+	// If is the precondition for the change, or nil for an unconditional change.
 	If *Condition
 }
 

@@ -23,7 +23,7 @@ type Cache struct {
 	mu      sync.Mutex
 	entries *simplelru.LRU[key, entry]
 	size    int
-	live    *Cache // set if this one is only for replays
+	live    *Cache // the real cache, if this Cache was created by Replayed; otherwise nil
 }
 
 type key struct{ namespace, id string }
@@ -31,7 +31,7 @@ type key struct{ namespace, id string }
 // entry is a cached value. The value is immutable.
 type entry struct {
 	value   []byte
-	expires time.Time // zero: never
+	expires time.Time // the zero time means that the entry never expires
 }
 
 func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.value) + overhead }
@@ -53,7 +53,7 @@ func (c *Cache) peek(k key) []byte {
 	return nil
 }
 
-// get returns the value, or nil. It must not be changed.
+// get returns the value for k, or nil if it is missing or expired. The caller must not modify the value.
 func (c *Cache) get(k key) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()

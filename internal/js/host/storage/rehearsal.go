@@ -9,18 +9,20 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// store is the cache as a script sees it.
+// store is the interface through which scripts use the cache. Live requests get a *Cache, and replayed requests a
+// replay.
 type store interface {
 	get(k key) []byte
 	set(k key, value []byte, expires time.Time)
 	remove(k key) bool
 }
 
-// Replayed returns the cache for the replays of a rehearsal. They read c as their live request found it, and change
-// nothing.
+// Replayed returns a view of c for requests that a rehearsal replays. A replayed request sees the values that the
+// original request saw, and its writes never reach c.
 func (c *Cache) Replayed() *Cache { return &Cache{live: c} }
 
-// storeFor returns the store of the running call, which is about to use k.
+// storeFor returns the store through which the running call must access k. If the request is being recorded for a
+// rehearsal, storeFor also saves the current value of k for the replays.
 func (c *Cache) storeFor(vm *js.VM, k key) store {
 	if c.live == nil {
 		if start, ok := vm.ContextValue(rehearsal.StartKey{}).(*rehearsal.Start); ok {
@@ -29,16 +31,16 @@ func (c *Cache) storeFor(vm *js.VM, k key) store {
 		return c
 	}
 	run := rehearsal.Of(vm.Context())
-	if run == nil { // the top level of a module
+	if run == nil { // top-level module code runs outside any replay
 		run = rehearsal.NewRun(nil, new(rehearsal.Start))
 	}
 	return replay{c.live, run, &rehearsal.Local[replayWrites](run).Map}
 }
 
-// replayWrites are the values that a replay has set, with nil for those that it has removed.
+// replayWrites holds the cache writes of one replayed request. A nil value marks a removed key.
 type replayWrites struct{ sync.Map }
 
-// replay is the store of one replay.
+// replay is the store for one replayed request. It keeps writes separate from the live cache.
 type replay struct {
 	live    *Cache
 	run     *rehearsal.Run
@@ -49,7 +51,7 @@ func (r replay) get(k key) []byte {
 	if value, ok := r.written.Load(k); ok {
 		return value.([]byte)
 	}
-	r.run.Start.Saw(k, r.live.peek(k)) // so that all replays of the request agree
+	r.run.Start.Saw(k, r.live.peek(k)) // Saw keeps the first value, so all replays of the request read the same value
 	value, _ := r.run.Start.Seen(k)
 	return value
 }

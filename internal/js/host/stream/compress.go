@@ -59,7 +59,7 @@ func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("%s: the format %q is unknown, expected gzip, deflate or deflate-raw", class, name)
 	}
 	r, w := io.Pipe()
-	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) }) // the call has ended
+	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) }) // unblock the pipe when the call ends
 	var in io.WriteCloser = w
 	var out io.ReadCloser = r
 	if class == "CompressionStream" {
@@ -131,7 +131,7 @@ func (i *inflater) fail(err error) error {
 		err = io.ErrUnexpectedEOF
 	}
 	wrong := &js.TypeError{Message: "DecompressionStream: invalid compressed data: " + err.Error()}
-	_ = i.pipe.CloseWithError(wrong) // it never fails
+	_ = i.pipe.CloseWithError(wrong) // closing a pipe cannot fail
 	return wrong
 }
 

@@ -30,7 +30,7 @@ var writableSource string
 //go:embed transform.js
 var transformSource string
 
-// The scripts of this package. Each depends on those before it.
+// The scripts of this package. Each may depend on the scripts declared before it.
 var (
 	piping   = native.NewScript("pipeTo", pipeSource, nil)
 	readable = native.NewScript("ReadableStream", readableSource, native.Needs(
@@ -40,7 +40,7 @@ var (
 			s := sourceArg(call)
 			_ = s.Close() // Read has reported any relevant error
 			if s.canceled != nil {
-				s.canceled(nil) // the stream has settled its reads
+				s.canceled(nil) // no rejection is needed: the stream has already settled its pending reads
 			}
 			return goja.Undefined()
 		}),
@@ -59,7 +59,7 @@ var (
 	})
 )
 
-// Globals returns the classes.
+// Globals returns the web stream classes.
 func Globals() []js.Global {
 	return slices.Concat(
 		readable.Exports("ReadableStream", "ReadableStreamDefaultReader", "ReadableStreamDefaultController"),
@@ -74,8 +74,8 @@ type source struct {
 	native.Opaque
 	io.ReadCloser
 	fail     func(*js.VM, error)
-	err      error            // returned with the last bytes
-	canceled func(goja.Value) // of the last pull, or nil
+	err      error            // the error of the last Read, reported after any bytes that came with it
+	canceled func(goja.Value) // marks the latest pull as canceled; nil before the first pull
 }
 
 func sourceArg(call goja.FunctionCall) *source {
@@ -124,8 +124,8 @@ func (s *source) end(vm *js.VM) goja.Value {
 }
 
 // New returns a ReadableStream that reads from r. Reads happen on demand, on other goroutines, one at a time. r is
-// closed at EOF and when the stream is canceled, but not if a script merely drops the stream. fail throws a read error;
-// if nil, [js.VM.Throw] is used.
+// closed at EOF and when the stream is canceled, but not if a script merely drops the stream. fail is called to throw a
+// read error. If fail is nil, [js.VM.Throw] is used.
 func New(vm *js.VM, r io.ReadCloser, fail func(*js.VM, error)) *goja.Object {
 	if fail == nil {
 		fail = (*js.VM).Throw
@@ -134,7 +134,8 @@ func New(vm *js.VM, r io.ReadCloser, fail func(*js.VM, error)) *goja.Object {
 	return readable.Call(vm, "of", handle).ToObject(vm.Runtime())
 }
 
-// SetLength records how many bytes an unread stream has, or -1. The branches of tee inherit it.
+// SetLength records the length of an unread stream in bytes; -1 means unknown. Streams created by tee inherit the
+// length.
 func SetLength(vm *js.VM, stream *goja.Object, length int64) {
 	readable.Call(vm, "setLength", stream, vm.Runtime().ToValue(length))
 }
@@ -160,7 +161,8 @@ func Locked(vm *js.VM, stream *goja.Object) bool {
 	return readable.Call(vm, "locked", stream).ToBoolean()
 }
 
-// Take returns the reader passed to New if the stream is still unread, and locks the stream.
+// Take locks an unread stream created by [New] and returns its underlying reader. It returns false for any other
+// stream.
 func Take(vm *js.VM, stream *goja.Object) (io.ReadCloser, bool) {
 	s, ok := native.Data[*source](readable.Call(vm, "take", stream))
 	if !ok {
@@ -176,9 +178,9 @@ func Tee(vm *js.VM, stream *goja.Object) (a, b *goja.Object) {
 	return pair.Get("0").ToObject(rt), pair.Get("1").ToObject(rt)
 }
 
-// Each locks a stream and calls write for every chunk, on the VM's goroutine. write must not retain the bytes. If it
-// returns a promise, Each waits for it before reading on. Each returns a promise of the result of done. A chunk that is
-// neither a buffer nor a string is an error.
+// Each locks a stream and calls write for every chunk, on the VM's goroutine. write must not retain the bytes. If write
+// returns a promise, the next read waits for that promise. At the end of the stream, done is called, and its result
+// resolves the promise that Each returns. A chunk that is neither a buffer nor a string is an error.
 func Each(vm *js.VM, stream *goja.Object, write func([]byte) goja.Value, done func() goja.Value) goja.Value {
 	return readable.Call(vm, "each", stream,
 		vm.Func("write", 1, func(call goja.FunctionCall) goja.Value {

@@ -20,8 +20,8 @@ import (
 // Name is the import name of the module.
 const Name = "dgate/test"
 
-// Run names the export of [Runner]: a function that runs the test with the given index or, without an argument, returns
-// all [Test]s as JSON.
+// Run is the name of the function that [Runner] exports. Given an index, the function runs that test. Without an
+// argument, it returns all [Test]s as JSON.
 const Run = "run"
 
 // Test describes a test in a file.
@@ -30,7 +30,7 @@ type Test struct {
 	Mode string `json:"mode"` // only, skip or ""
 }
 
-// Refused returns a placeholder for servers, which rejects imports of the module.
+// Refused returns the placeholder that servers register in place of "dgate/test". Importing the placeholder fails.
 func Refused() js.Module {
 	return js.Module{Name: Name, Refused: "only tests can import it, which `caddy dgate test` runs"}
 }
@@ -48,10 +48,11 @@ var (
 // Runner returns the module that the test runner imports.
 func Runner() js.Module { return js.Module{Name: Name + "/runner", Exports: tests.Exports(Run)} }
 
-// UnderWay exports the Set of operations that a test must await. Each is an Error created where the operation began.
+// UnderWay exports the JavaScript Set of pending operations that a test must await. Each operation is represented by an
+// Error whose stack shows where the operation began.
 func UnderWay() js.Export { return tests.Exports("underWay")[0] }
 
-// Module returns the module with the function gateway.
+// Module returns the module "dgate/test", which exports the given function as gateway.
 func Module(gateway func(*js.VM, goja.FunctionCall) goja.Value) js.Module {
 	exports := append(tests.Exports("test", "describe", "beforeEach", "afterEach"),
 		js.Export{Name: "expect", New: func(vm *js.VM) goja.Value { return expect.Object(vm) }},

@@ -6,15 +6,16 @@ import (
 	"unicode"
 )
 
-// group is a matching group. The library reports a group that did not take part in a match as empty, and omits some
-// empty ones, so the list comes from the pattern.
+// group is a capture group of a pattern. Groups are parsed from the pattern text because the results of go-urlpattern
+// are incomplete: it reports unmatched groups as empty, and omits some empty groups.
 type group struct {
 	name     string
-	optional bool // an empty match is undefined
+	optional bool // whether an empty match is reported as undefined
 	source   string
 }
 
-// groupsOf lists the groups in a component of a normalized pattern. In a path, a slash is the prefix of the next group.
+// groupsOf lists the groups in one component of a normalized pattern. path is true for the pathname component, where a
+// slash directly before a group counts as that group's prefix.
 func groupsOf(pattern string, path bool) []group {
 	var groups []group
 	unnamed, braces := 0, false
@@ -28,7 +29,7 @@ func groupsOf(pattern string, path bool) []group {
 			braces = true
 			i++
 			continue
-		case '}': // of fixed text
+		case '}': // closes braces that contain only fixed text
 			braces = false
 			_, i = modifier(pattern, i+1)
 			continue
@@ -66,7 +67,7 @@ func groupsOf(pattern string, path bool) []group {
 	return groups
 }
 
-// inName reports whether r can be part of a group name, as the library sees it.
+// inName reports whether go-urlpattern accepts r in a group name.
 func inName(r rune) bool {
 	return unicode.In(r, unicode.L, unicode.Nl, unicode.Nd, unicode.Mn, unicode.Mc, unicode.Pc, unicode.Other_ID_Start, unicode.Other_ID_Continue)
 }

@@ -1,5 +1,5 @@
-// Package urlpattern is the global URLPattern, on github.com/dunglas/go-urlpattern. The class is written in
-// JavaScript, which a VM runs on first use.
+// Package urlpattern implements the global URLPattern using github.com/dunglas/go-urlpattern. The class is written in
+// JavaScript and loaded on first use.
 package urlpattern
 
 import (
@@ -16,7 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Neither compiling nor matching can be interrupted, and the URL parser is quadratic in places.
+// Size limits in bytes. They are needed because compiling and matching cannot be interrupted, and the URL parser takes
+// quadratic time on some inputs.
 const (
 	maxPattern = 4 << 10
 	maxInput   = 16 << 10
@@ -34,7 +35,7 @@ var script = native.NewScript("URLPattern", source, native.Needs(
 	native.Function("exec", 3, exec),
 ))
 
-// Global returns the class.
+// Global returns the URLPattern class.
 func Global() js.Global { return script.Exports("URLPattern")[0] }
 
 // components are the parts of a URL. All arrays of this package have this order.
@@ -79,7 +80,7 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 	if err != nil {
 		reason := err.Error()
-		if strings.Contains(reason, "&urlpattern.") { // a dump of the library's state
+		if strings.Contains(reason, "&urlpattern.") { // the message is an unreadable dump of the library's state
 			reason = `check its brackets and group names, and escape a literal ":", "(" or "{" with a backslash`
 		}
 		vm.ThrowType("URLPattern: invalid pattern %s: %s", vm.Inspect(call.Argument(0)), reason)
@@ -143,7 +144,8 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 	return init
 }
 
-// text throws if v is too long. Reporting "no match" instead would let a long URL pass a deny list.
+// text converts v to a string, and throws if it exceeds limit bytes. Reporting "no match" instead would let a long URL
+// pass a deny list.
 func text(vm *js.VM, what string, v goja.Value, limit int) string {
 	s := native.Text(v)
 	if len(s) > limit {

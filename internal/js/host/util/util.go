@@ -1,5 +1,5 @@
-// Package util implements the module "dgate/util": small helpers for the objects that hooks receive. It has no access
-// beyond that of a script.
+// Package util implements the module "dgate/util": small helpers for the objects that hooks receive. The helpers use
+// only APIs that scripts can also call.
 package util
 
 import (
@@ -19,7 +19,7 @@ func Module() js.Module {
 }
 
 // source implements readWriteBody(message, change). It reads the body of ctx.upstream() or ctx.request(), passes it to
-// change as a string, writes the result back, and returns a promise of it.
+// change as a string, writes the result back, and returns a promise of the new body.
 const source = `(function (text, check) {
 	return async function readWriteBody(message, change) {
 		check(message, change);

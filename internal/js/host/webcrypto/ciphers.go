@@ -109,8 +109,9 @@ func blockOf(p params, k *key) cipher.Block {
 	return c
 }
 
-// ctr returns the AES-CTR transform, which is its own inverse. The length member is the number of counter bits. Go
-// increments the whole block, so those bits must not overflow.
+// ctr returns the AES-CTR transform, which both encrypts and decrypts. In Web Crypto, only the low "length" bits of the
+// counter block are incremented, whereas Go increments the whole block. The transform therefore fails if those bits
+// would overflow.
 func ctr(p params, k *key) transform {
 	c, counter, length := blockOf(p, k), p.block("counter"), p.integer("length", 1, 8*aes.BlockSize)
 	limit := new(big.Int).Lsh(big.NewInt(1), uint(length))

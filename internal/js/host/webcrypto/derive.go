@@ -84,7 +84,7 @@ func derivation(p params, k *key, n int) job {
 			domexception.Throw(p.vm, "OperationError", "%s: %d bytes with %d iterations take too long, expected at most %d iterations", p.what, n, iterations, maxIterations/blocks)
 		}
 		return job{slow: iterations > 100, do: func() (any, error) { return derived(pbkdf2.Key(h.New, string(secret), salt, iterations, n)) }}
-	default: // HKDF, the only other scheme with this usage
+	default: // HKDF, the only other scheme that can derive keys
 		info := p.bytes("info")
 		return job{do: func() (any, error) { return derived(hkdf.Key(h.New, secret, salt, string(info), n)) }}
 	}

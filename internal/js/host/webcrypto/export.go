@@ -66,7 +66,7 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 			domexception.Throw(vm, "OperationError", "generateKey: the length is %d bits, expected 128, 192 or 256", 8*n)
 		}
 		secret := make([]byte, n)
-		_, _ = rand.Read(secret) // it never fails
+		_, _ = rand.Read(secret) // crypto/rand.Read never fails
 		k.material = secret
 		return done(k, k.permit("generateKey"))
 	case "EC":

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 )
 
-// maxModulus is the maximum size of an RSA key in bits. Verification time is quadratic in it.
+// maxModulus is the maximum size of an RSA key in bits. Verification time is quadratic in the key size.
 const maxModulus = 8192
 
 var formats = []string{"raw", "jwk", "spki", "pkcs8"}
@@ -62,7 +62,7 @@ func newKey(p params, extractable, usages goja.Value) *key {
 	return k
 }
 
-// parse reads the binary formats.
+// parse decodes key material in one of the binary formats: raw, spki or pkcs8.
 func (k *key) parse(format string, data []byte) (material any, err error) {
 	switch {
 	case format == "spki" && k.scheme.usages["public"] != nil:

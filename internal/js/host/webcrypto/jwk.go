@@ -194,7 +194,7 @@ func (w *jwk) ed25519() (any, error) {
 	return private, nil
 }
 
-// toJWK is the inverse of material.
+// toJWK converts k to a JSON Web Key.
 func toJWK(k *key) (*jwk, error) {
 	w := &jwk{Kty: k.scheme.kty, Crv: k.curve, Alg: algOf(k), KeyOps: k.usages, Ext: &k.extractable}
 	switch m := k.material.(type) {
@@ -223,7 +223,7 @@ func toJWK(k *key) (*jwk, error) {
 	return w, nil
 }
 
-// point sets x and y.
+// point sets w.X and w.Y to the coordinates of pub.
 func (w *jwk) point(pub *ecdsa.PublicKey) error {
 	p, err := pub.Bytes()
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 // key is the Go state of a CryptoKey.
 type key struct {
 	scheme      *scheme
-	hash        string // for the schemes that bind keys to one
-	curve       string // for ECDSA
+	hash        string // name of the hash function, if scheme.hashed is set
+	curve       string // name of the elliptic curve, for ECDSA and ECDH
 	material    any    // []byte, or a key type of Go's crypto packages
 	extractable bool
 	usages      []string
@@ -42,7 +42,7 @@ func (k *key) kind() string {
 	return "secret"
 }
 
-// permit checks that the scheme allows the key's usages for its type.
+// permit returns an error unless the key's usages are valid for its scheme and its type (public, private or secret).
 func (k *key) permit(what string) error {
 	allowed := k.scheme.usages[k.kind()]
 	for _, u := range k.usages {
@@ -63,7 +63,7 @@ func orNothing(list []string) string {
 	return strings.Join(list, ", ")
 }
 
-// keyArg returns a CryptoKey argument, and throws unless it matches the algorithm and its usages allow the operation.
+// keyArg returns v as a CryptoKey. It throws unless the key matches the algorithm p and may be used for the operation.
 func keyArg(p params, v goja.Value) *key {
 	k := keyOf(p.vm, p.what, v)
 	if s := p.scheme(); s != k.scheme {

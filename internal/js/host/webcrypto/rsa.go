@@ -17,8 +17,8 @@ type rsaNumbers struct {
 	N       *big.Int
 	E       int
 	D, P, Q *big.Int
-	Dp      *big.Int `asn1:"optional"` // Go accepts keys without these three,
-	Dq      *big.Int `asn1:"optional"` // but is then slow to compute them
+	Dp      *big.Int `asn1:"optional"` // the key method requires Dp, Dq and Qinv
+	Dq      *big.Int `asn1:"optional"` // because Go is slow to compute missing values
 	Qinv    *big.Int `asn1:"optional"`
 }
 

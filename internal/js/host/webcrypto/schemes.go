@@ -21,12 +21,12 @@ import (
 // scheme describes a key algorithm.
 type scheme struct {
 	name   string
-	usages map[string][]string // by type of key
+	usages map[string][]string // allowed usages by key type: public, private or secret
 	hashed bool                // keys are bound to a hash
 	curved bool                // keys are bound to a curve
 	sized  bool                // keys have a length, in bits
-	kty    string              // in a JSON Web Key
-	alg    string              // prefix of its JWK alg, before the hash size
+	kty    string              // the key type ("kty") in a JSON Web Key
+	alg    string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
 	sign   func(s signing, data []byte) ([]byte, error)
 	verify func(s signing, signature, data []byte) (bool, error)
 	slow   bool   // whether signing and decrypting take long
@@ -63,7 +63,7 @@ var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": ellipt
 type signing struct {
 	key  *key
 	hash gocrypto.Hash
-	salt int // of RSA-PSS
+	salt int // salt length in bytes, for RSA-PSS
 }
 
 func (s signing) sum(data []byte) []byte {

@@ -23,11 +23,13 @@ const (
 	defaultMaxmem   = 32 << 20 // as in Node.js
 )
 
-// scryptMemory bounds the bytes that all running derivations use together. The largest one needs just over half.
+// scryptMemory limits the total memory of all running scrypt derivations. The largest allowed derivation needs just
+// over half of the limit.
 var scryptMemory = sync.OnceValue(func() *semaphore.Weighted { return semaphore.NewWeighted(256 << 20) })
 
-// Scrypt returns the functions behind scrypt and scryptSync of node:crypto. Both take password, salt, key length
-// and options, and throw on invalid arguments. The result is an ArrayBuffer, or for scrypt a promise of one.
+// Scrypt returns the functions behind scrypt and scryptSync of node:crypto. Both take password, salt, key length and
+// options, and throw on invalid arguments. scryptSync returns an ArrayBuffer, and scrypt returns a promise of an
+// ArrayBuffer.
 func Scrypt() []js.Export {
 	return []js.Export{
 		native.Function("scrypt", 4, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -98,7 +100,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 			}
 			n, seen = integer(name, options.Get(name), limit), true
 		}
-		if n == 0 { // means the default in Node.js
+		if n == 0 { // as in Node.js, 0 selects the default
 			return fallback
 		}
 		return n

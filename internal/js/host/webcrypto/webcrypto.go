@@ -73,7 +73,7 @@ func randomValues(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if len(b) > maxRandom {
 		domexception.Throw(vm, "QuotaExceededError", "getRandomValues: expected at most %d bytes, got %d", maxRandom, len(b))
 	}
-	_, _ = vm.Random("bytes").Read(b) // it never fails
+	_, _ = vm.Random("bytes").Read(b) // the random source never fails
 	return v
 }
 
@@ -85,8 +85,8 @@ func holdsIntegers(t reflect.Type) bool {
 	return kind >= reflect.Int8 && kind <= reflect.Uint32
 }
 
-// job is an operation whose arguments have been parsed. do must not use the VM. Its result is a []byte, a bool, a *key,
-// a *keyPair or a *jwk.
+// job is an operation whose arguments have been parsed. The function do must not use the VM, and returns a []byte, a
+// bool, a *key, a *keyPair or a *jwk.
 type job struct {
 	slow bool // run on another goroutine
 	size int  // bytes of input

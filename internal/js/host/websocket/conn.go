@@ -19,7 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// closeTimeout bounds the closing handshake, and how long a connection outlives its call.
+// closeTimeout limits the duration of the closing handshake. It also limits how long a connection stays open after the
+// hook call has ended.
 const closeTimeout = 3 * time.Second
 
 // message is a data message, or the peer's close frame.
@@ -29,28 +30,28 @@ type message struct {
 	closed *websocket.CloseError
 }
 
-// conn is one connection. Messages are read one at a time, when the script asks for the next, so a fast peer is
-// slowed down by TCP. They are written by a goroutine, from a bounded queue.
+// conn is a WebSocket client connection. A message is read only when the script asks for it, so TCP flow control slows
+// down a fast peer. Outgoing messages go into a bounded queue, which a goroutine writes to the socket.
 type conn struct {
 	client *fetch.Client
 	bodies *js.Bodies
-	limit  int64 // of a message, and of the queue
+	limit  int64 // maximum size in bytes of a received message, and of the send queue
 
-	call  context.Context //nolint:containedctx // the connection is closed when it ends
-	life  context.Context //nolint:containedctx // the connection is cut off when it ends
+	call  context.Context //nolint:containedctx // the closing handshake starts when this context is done
+	life  context.Context //nolint:containedctx // the socket is closed immediately when this context is done
 	abort context.CancelFunc
 
 	ws      *websocket.Conn // set by dial
-	largest int             // of the messages received; that many bytes count in bodies
+	largest int             // size of the largest message received so far, which is charged to bodies
 
 	buffered atomic.Int64  // bytes in the queue or being written
-	wake     chan struct{} // the queue or closing has changed
+	wake     chan struct{} // tells the writer that c.queue or c.closing has changed
 	mu       sync.Mutex
 	queue    []message
-	closing  *websocket.CloseError // to send after the queue
+	closing  *websocket.CloseError // the close frame to send once the queue is empty, or nil
 
 	done     chan struct{}         // closed when the writer has ended
-	accepted *websocket.CloseError // the peer's response to closing; valid after done
+	accepted *websocket.CloseError // the peer's reply to our close frame; valid once done is closed
 }
 
 func newConn(vm *js.VM, client *fetch.Client) *conn {
@@ -58,19 +59,19 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 		client: client, bodies: vm.Bodies(), limit: vm.Limits().Body, call: vm.Context(),
 		wake: make(chan struct{}, 1), done: make(chan struct{}),
 	}
-	c.life, c.abort = context.WithCancel(context.WithoutCancel(c.call)) //nolint:gosec // dial and write call it
+	c.life, c.abort = context.WithCancel(context.WithoutCancel(c.call)) //nolint:gosec // dial and write call c.abort
 	return c
 }
 
-// RoundTrip implements [http.RoundTripper]. It ties the socket to c.life, because a peer can keep the library's
-// Close waiting indefinitely.
+// RoundTrip implements [http.RoundTripper]. It closes the socket when c.life is done, because a peer can keep the
+// library's Close waiting indefinitely.
 func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := c.client.Upgrade(r)
 	if err != nil {
 		return nil, err
 	}
 	socket := resp.Body
-	context.AfterFunc(c.life, func() { _ = socket.Close() }) // reads and writes report it
+	context.AfterFunc(c.life, func() { _ = socket.Close() }) // pending reads and writes then return an error
 	return resp, nil
 }
 
@@ -83,7 +84,7 @@ func (c *conn) dial(target string, options *websocket.DialOptions) (string, erro
 	if err != nil {
 		c.abort()
 		if failed, ok := errors.AsType[*url.Error](err); ok {
-			err = failed.Err // the URL often has a token
+			err = failed.Err // omit the URL, which often contains an access token
 		}
 		return "", &networkError{err}
 	}
@@ -111,7 +112,7 @@ func (c *conn) send(m message) error {
 	return nil
 }
 
-// close starts the closing handshake once the queue is written. Only the first call counts.
+// close starts the closing handshake once the queue is written. Later calls have no effect.
 func (c *conn) close(code websocket.StatusCode, reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,10 +129,10 @@ func (c *conn) signal() {
 	}
 }
 
-// write sends what is queued until the connection ends.
+// write sends queued messages until the connection ends.
 func (c *conn) write() {
 	defer close(c.done)
-	defer c.ws.CloseNow() //nolint:errcheck // it only frees buffers by now
+	defer c.ws.CloseNow() //nolint:errcheck // the connection has already ended, so CloseNow only frees buffers
 	defer c.abort()
 	for {
 		select {
@@ -145,7 +146,7 @@ func (c *conn) write() {
 		c.mu.Unlock()
 		for i, m := range batch {
 			if c.ws.Write(c.life, m.kind, m.data) != nil {
-				<-c.life.Done() // receive reports why, after the messages that have arrived
+				<-c.life.Done() // receive first delivers the messages that have arrived, then reports the failure
 				return
 			}
 			c.buffered.Add(-int64(len(m.data)))
@@ -158,7 +159,7 @@ func (c *conn) write() {
 	}
 }
 
-// handshake sends a close frame and waits for the peer's.
+// handshake sends a close frame and waits for the peer's close frame.
 func (c *conn) handshake(frame websocket.CloseError) {
 	defer time.AfterFunc(closeTimeout, c.abort).Stop()
 	err := c.ws.Close(frame.Code, frame.Reason)
@@ -169,7 +170,8 @@ func (c *conn) handshake(frame websocket.CloseError) {
 	}
 }
 
-// receive waits for the next message or the peer's close frame. After the latter or an error, the connection has ended.
+// receive waits for the next message or the peer's close frame. After a close frame or an error, the connection has
+// ended.
 func (c *conn) receive(context.Context) (message, error) {
 	m, err := c.read()
 	if err == nil {
@@ -209,7 +211,8 @@ func (c *conn) read() (message, error) {
 	return message{kind: kind, data: data}, err
 }
 
-// counter charges a message to the call's body budget, by as much as it exceeds the largest one so far.
+// counter is a reader that charges a received message to the call's memory budget for bodies. Only the bytes beyond the
+// size of the largest earlier message are charged.
 type counter struct {
 	io.Reader
 	c    *conn
@@ -226,7 +229,7 @@ func (r *counter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// networkError is a TypeError for scripts, as those of fetch are.
+// networkError is a connection failure. Scripts see it as a TypeError, like a network error from fetch.
 type networkError struct{ err error }
 
 func (e *networkError) Error() string   { return "WebSocket: " + e.err.Error() }

@@ -1,5 +1,5 @@
-// Package websocket is the global WebSocket, a client, and its events. It connects through the client of fetch, so
-// the same rules apply. A connection belongs to the call that opened it and is closed when that ends.
+// Package websocket implements the global WebSocket client class and its events. It connects through [fetch.Client], so
+// the same address restrictions apply as for fetch. A connection is closed at the end of the hook call that opened it.
 package websocket
 
 import (
@@ -22,7 +22,7 @@ import (
 //go:embed websocket.js
 var code string
 
-// Globals returns the classes.
+// Globals returns WebSocket and its event classes.
 func Globals(client *fetch.Client) []js.Global {
 	needs := slices.Concat(abort.Globals(), []js.Export{
 		domexception.Global(),
@@ -32,7 +32,8 @@ func Globals(client *fetch.Client) []js.Global {
 	return native.NewScript("WebSocket", code, native.Needs(needs...)).Exports("WebSocket", "MessageEvent", "CloseEvent", "ErrorEvent")
 }
 
-// connect implements connect(url, protocols, headers). It returns the class's handle to the connection.
+// connect implements connect(url, protocols, headers). It returns the object through which websocket.js controls the
+// connection.
 func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value {
 	switch {
 	case vm.Scope() != nil:
@@ -54,7 +55,8 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	})
 	c := newConn(vm, client)
 	handle := rt.NewObject()
-	// Until the script closes the socket, it has an unfinished operation.
+	// The pending dial or receive counts as unfinished work of the call. Once the script closes the socket, these
+	// operations are marked as canceled, so that the call can end without discarding the VM.
 	closed := false
 	opened, canceled := js.Cancelable(vm,
 		func(context.Context) (string, error) { return c.dial(target, options) },

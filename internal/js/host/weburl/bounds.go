@@ -14,7 +14,7 @@ import (
 const (
 	maxURL       = 1 << 20 // bytes
 	maxAuthority = 2 << 10 // bytes: credentials, host and port
-	maxSegments  = 2000    // of the path
+	maxSegments  = 2000    // path segments
 )
 
 // parser is the library's parser, with ^ added to the path percent-encode set, as in the current standard.
@@ -62,7 +62,7 @@ func bounded(text string) error {
 	case !ok || !isScheme(scheme):
 		rest = text
 	case !special[scheme] && !strings.HasPrefix(rest, "/"):
-		return nil // what follows is opaque
+		return nil // the URL has an opaque path, with no authority or segments to limit
 	}
 	rest = strings.TrimLeft(rest, `/\`)
 	if n := strings.IndexAny(rest+"/", `/\`); n > maxAuthority {

@@ -152,7 +152,8 @@ func (p *params) Inspect() goja.Value {
 	return p.c.vm.Runtime().NewArray(pairs...)
 }
 
-// matches returns a predicate for parameters with the given name and, if there is a second argument, value.
+// matches returns a predicate that selects parameters by name, the call's first argument. If the call has a second
+// argument, the parameter's value must also match.
 func matches(call goja.FunctionCall) func(param) bool {
 	name := call.Argument(0).String()
 	if v := call.Argument(1); !goja.IsUndefined(v) {

@@ -117,7 +117,7 @@ type webURL struct {
 	c      *classes
 	u      *url.Url
 	params *params
-	obj    *goja.Object // the object over params
+	obj    *goja.Object // the URLSearchParams object backed by params; nil until first used
 }
 
 var _ goja.DynamicObject = (*webURL)(nil)

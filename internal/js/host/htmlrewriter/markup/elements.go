@@ -12,11 +12,11 @@ const (
 	mathMLNS = "http://www.w3.org/1998/Math/MathML"
 )
 
-// traits is what the HTML standard says about an element's name.
+// traits holds the parsing rules that the HTML standard defines for an element type.
 type traits struct {
 	void, rawText bool
-	breaksOut     bool            // its start tag ends SVG and MathML
-	endedBy       map[string]bool // start tags that imply its end tag
+	breaksOut     bool            // the element's start tag closes open SVG and MathML elements
+	endedBy       map[string]bool // start tags that implicitly close the element
 }
 
 var traitsByName = sync.OnceValue(func() map[string]traits {
@@ -56,7 +56,7 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 	return all
 })
 
-// contentNamespace returns the namespace of an element's children, other than svg and math.
+// contentNamespace returns the namespace of u's children. Children named svg or math may start their own namespace.
 func contentNamespace(u *Unit) string {
 	switch u.Namespace {
 	case svgNS:

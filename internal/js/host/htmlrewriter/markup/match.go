@@ -7,17 +7,19 @@ import (
 	"golang.org/x/net/html"
 )
 
-// matches is the selector state of an open element. Each bit is one step of a rule, in order.
+// matches is the selector matching state of an open element. own and within are bit sets with one bit for each selector
+// step, numbered consecutively across all rules.
 type matches struct {
 	own      *big.Int // steps that the element matches
-	within   *big.Int // steps that it or an ancestor matches
-	text     []int    // rules that ask for text inside it
+	within   *big.Int // steps that the element or one of its ancestors matches
+	text     []int    // indexes of the rules that select text inside the element
 	comments []int
 	children int
 	ofType   map[string]int
 }
 
-// match tests a new child of parent against all rules, each step once. It sets u.Rules.
+// match tests u, a new child of parent, against all rules and returns u's matching state. Each selector step is
+// evaluated at most once. The rules that select u are recorded in u.Rules.
 func (r *Rewriter) match(u *Unit, parent *matches) matches {
 	e := &r.subject
 	parent.children++
@@ -69,7 +71,7 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 	return m
 }
 
-// describe copies the attributes of u to the subject. Among duplicates, only the first counts.
+// describe copies the attributes of u to r.subject. If an attribute is repeated, only the first occurrence is copied.
 func (r *Rewriter) describe(u *Unit) {
 	const few = 16
 	node, attributes := &r.subject.node, u.Attributes()

@@ -1,6 +1,6 @@
 // Package markup is a streaming HTML rewriter. It builds no tree and is independent of the script engine: the caller
-// writes input, modifies the units that its rules select, and takes the output. Everything else is copied byte for
-// byte, and neither the units nor the output depend on how the input is split.
+// writes input, modifies the units (tags, text and comments) selected by its rules, and takes the output. Everything
+// else is copied byte for byte, and neither the units nor the output depend on how the input is split.
 package markup
 
 import (
@@ -13,11 +13,12 @@ import (
 )
 
 const (
-	maxDepth  = 16384    // of open elements
-	chunkSize = 32 << 10 // of output, at which Next pauses
+	maxDepth  = 16384    // maximum number of open elements
+	chunkSize = 32 << 10 // Next pauses once this many bytes of output are buffered
 )
 
-// Rule selects units of the given kinds, in the elements that Selector matches, or in the whole document if it is nil.
+// Rule selects units of the given Kinds within the elements that match Selector. If Selector is nil, the rule applies
+// to the whole document.
 type Rule struct {
 	Selector *Selector
 	Kinds    Kind
@@ -32,23 +33,23 @@ type Rewriter struct {
 	subject subject
 
 	in      scanner
-	token   token // read, but waiting for elements to close
-	textEnd bool  // the Last unit of a text comes next
+	token   token // a token that is put back until the elements that it implicitly closes are popped
+	textEnd bool  // the next unit is the empty one that ends a text node; see Unit.Last
 	current *Unit
 	hungry  bool
 	ended   bool
 
 	stack  []frame        // the document, then the open elements
-	open   map[string]int // how many have each name
-	hidden int            // how many drop their content
+	open   map[string]int // number of open elements by tag name
+	hidden int            // number of open elements whose content is being dropped
 	out    []byte
 }
 
 // frame is an open element.
 type frame struct {
 	matches
-	name, namespace, inside string // inside is the namespace of its content
-	start                   *Unit  // nil if no rule asked for it
+	name, namespace, inside string // inside is the namespace of the element's children
+	start                   *Unit  // the start tag, or nil if no rule selected the element
 }
 
 // New returns a rewriter. No token may be larger than limit bytes. decode converts attribute values to UTF-8 for
@@ -79,13 +80,13 @@ func (r *Rewriter) Done() bool { return r.ended && r.current == nil }
 // Buffered returns the number of input bytes that wait to be scanned.
 func (r *Rewriter) Buffered() int { return len(r.in.buf) - r.in.pos }
 
-// Write adds a copy of p to the input. The rewriter must be hungry.
+// Write adds a copy of p to the input. It may be called only when [Rewriter.Hungry] reports true.
 func (r *Rewriter) Write(p []byte) {
 	r.in.write(p)
 	r.hungry = false
 }
 
-// Close ends the input. The rewriter must be hungry.
+// Close marks the end of the input. It may be called only when [Rewriter.Hungry] reports true.
 func (r *Rewriter) Close() { r.in.eof, r.hungry = true, false }
 
 // Take returns the output since the last call.
@@ -95,8 +96,8 @@ func (r *Rewriter) Take() []byte {
 	return out
 }
 
-// Next writes out the previous unit and returns the next one. It returns nil if the rewriter is hungry or done, or
-// has output that must be taken first.
+// Next writes the previous unit to the output and returns the next unit. It returns nil if more input is needed, if the
+// document is complete, or if the caller must first collect the output with Take.
 func (r *Rewriter) Next() (*Unit, error) {
 	if r.current != nil {
 		r.commit(r.current)
@@ -120,7 +121,8 @@ func (r *Rewriter) Next() (*Unit, error) {
 
 func (r *Rewriter) top() *frame { return &r.stack[len(r.stack)-1] }
 
-// step consumes a token or closes an element. It returns nil for what it has copied to the output itself.
+// step consumes a token or closes an element, and returns the resulting unit. The unit is nil if the token was copied
+// straight to the output or more input is needed.
 func (r *Rewriter) step() (u *Unit, err error) {
 	top := r.top()
 	if r.textEnd {
@@ -197,7 +199,7 @@ func (r *Rewriter) endTag(t token) *Unit {
 	return r.pop(t.raw)
 }
 
-// pop closes the innermost element. raw is its end tag, or nil if that is implied.
+// pop closes the innermost element. raw is its end tag, or nil if the end tag is implied.
 func (r *Rewriter) pop(raw []byte) *Unit {
 	name, start := r.top().name, r.top().start
 	*r.top() = frame{}

@@ -7,33 +7,35 @@ import (
 	"golang.org/x/net/html"
 )
 
-// token is a token as it was written. Its type is ErrorToken for an unfinished tag at the end of the input.
+// token is an HTML token with its original bytes. kind is ErrorToken for an unfinished tag at the end of the input.
 type token struct {
 	kind html.TokenType
 	raw  []byte
 }
 
-// scanner feeds html.Tokenizer, which blocks on a reader, with input that arrives in chunks, and needs no goroutine
-// for it. A token for which the tokenizer has looked past the input so far is scanned again when there is more.
+// scanner tokenizes input that arrives in chunks. html.Tokenizer expects a blocking reader, which would require a
+// goroutine. Instead, if the tokenizer reaches the end of the available input, scanner discards the current token and
+// scans it again when more input has arrived.
 type scanner struct {
 	buf     []byte
-	pos     int // of the next token
+	pos     int // offset of the next token in buf
 	eof     bool
-	limit   int64  // of a token's size
+	limit   int64  // maximum size of a token, in bytes
 	rawTag  string // the element whose raw text comes next, such as script
-	rescans int    // bytes rescanned, less the allowance for the input so far
+	rescans int    // bytes rescanned so far, minus rescansPerByte for each byte of input
 
-	z   *html.Tokenizer // nil if it must be restarted at pos
+	z   *html.Tokenizer // nil if a new tokenizer must be started at pos
 	src window
 }
 
-// An unfinished token is scanned again only within this allowance, which keeps the work linear.
+// To keep the total work linear, the scanner rescans at most freeRescans bytes, plus rescansPerByte for each byte of
+// input. When this budget is used up, it waits for more input before retrying an unfinished token.
 const (
 	freeRescans    = 256 << 10
 	rescansPerByte = 4
 )
 
-// window is what one tokenizer reads.
+// window is the input of one tokenizer: prefix followed by rest. drained records that the tokenizer read past the end.
 type window struct {
 	prefix, rest []byte
 	drained      bool
@@ -63,7 +65,7 @@ func (s *scanner) write(p []byte) {
 	s.rescans -= rescansPerByte * len(p)
 }
 
-// next returns the next token. Its raw is empty if that takes more input, or at the end.
+// next returns the next token. It returns the zero token if more input is needed or the input has ended.
 func (s *scanner) next(allowCDATA bool) (token, error) {
 	rest := s.buf[s.pos:]
 	if len(rest) == 0 || s.z == nil && !s.eof && s.rescans+len(rest) > freeRescans {
@@ -91,13 +93,14 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 func (s *scanner) restart(rest []byte) {
 	s.src = window{rest: rest}
 	s.z = html.NewTokenizer(&s.src)
-	if s.rawTag != "" { // only a start tag puts a tokenizer into this state
+	if s.rawTag != "" { // repeat the start tag, which is the only way to put the tokenizer into raw text mode
 		s.src.prefix = []byte("<" + s.rawTag + ">")
 		s.z.Next()
 	}
 }
 
-// started must follow a start tag: whether raw text comes next depends on the element's namespace.
+// started must be called after each start tag to tell the scanner whether raw text follows. This depends on the
+// element's namespace, which the tokenizer does not know.
 func (s *scanner) started(name string, rawText bool) {
 	if rawText {
 		s.rawTag = name

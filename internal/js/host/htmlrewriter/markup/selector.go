@@ -13,21 +13,22 @@ import (
 	"golang.org/x/net/html"
 )
 
-// maxSelector is the length of the longest selector, in bytes.
+// maxSelector is the maximum length of a selector, in bytes.
 const maxSelector = 4 << 10
 
-// Selector is a list of CSS selectors that can be decided at an element's start tag.
+// Selector is a list of CSS selectors. It supports only selectors that can be evaluated at an element's start tag.
 //
-// Cascadia parses and matches types, classes, IDs and attributes. For combinators and positions it would need the
-// tree, and time that grows with its size, so those are tracked while elements open and close.
+// The cascadia library parses and matches types, classes, IDs and attributes. This package tracks combinators and
+// sibling positions itself as elements open and close, because cascadia would need the document tree and would slow
+// down as the tree grows.
 type Selector struct {
 	steps  []step
-	ofType bool // it needs positions among siblings of the same type
+	ofType bool // whether the selector uses :first-of-type or :nth-of-type
 }
 
 // step is a compound selector, such as a.b:first-child.
 type step struct {
-	combinator byte // to the previous step: ' ' or '>', or 0 for the first
+	combinator byte // relation to the previous step: ' ' (descendant), '>' (child), or 0 in the first step
 	last       bool
 	test       test
 }
@@ -35,7 +36,7 @@ type step struct {
 // subject is an element that is being matched.
 type subject struct {
 	node               html.Node
-	child, childOfType int // positions, from 1
+	child, childOfType int // 1-based position among all siblings, and among siblings of the same type
 }
 
 type test func(*subject) bool
@@ -95,7 +96,8 @@ func (s *Selector) compound(text string) (test, error) {
 	return func(e *subject) bool { return !slices.ContainsFunc(tests, func(t test) bool { return !t(e) }) }, nil
 }
 
-// caseSensitive is the flag s of an attribute selector, which is the default and which cascadia does not know.
+// caseSensitive matches the "s" flag of an attribute selector, as in [a="b" s]. cascadia cannot parse the flag.
+// Removing it is safe because matching is case-sensitive by default.
 var caseSensitive = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(["']\s*|[^=\s]\s+)[sS]\s*\]$`) })
 
 func (s *Selector) simple(text string) (test, error) {
@@ -145,7 +147,7 @@ var nthSyntax = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:([+-]?)(\d{0,9})(n)(?:\s*([+-])\s*(\d{1,9}))?|([+-]?\d{1,9}))$`)
 })
 
-// parseNth parses an+b into a test of a position.
+// parseNth parses the CSS notation an+b and returns a function that reports whether a position matches.
 func parseNth(text string) (func(int) bool, error) {
 	text = lower(strings.Trim(text, space))
 	if keyword, ok := map[string]string{"odd": "2n+1", "even": "2n"}[text]; ok {
@@ -163,7 +165,7 @@ func parseNth(text string) (func(int) bool, error) {
 	return func(i int) bool { return i == b || a != 0 && (i-b)%a == 0 && (i-b)/a > 0 }, nil
 }
 
-// find returns the index of the first of chars outside brackets, strings and escapes, or the length of text.
+// find is like strings.IndexAny, but skips brackets, strings and escapes, and returns len(text) if there is no match.
 func find(text, chars string) int {
 	i := 0
 	for i < len(text) && strings.IndexByte(chars, text[i]) < 0 {

@@ -13,7 +13,8 @@ const space = " \t\n\f\r"
 type Attribute struct {
 	// Name is in lower case. Value is as written, without quotes; character references are not decoded.
 	Name, Value string
-	// The attribute as written is lead, the separator in front of it, then key, then rest.
+	// The attribute's source text is lead + key + rest: the preceding separator, the name as written, and the "=value"
+	// part.
 	lead, key, rest string
 	changed         bool
 }
@@ -38,8 +39,8 @@ func tagName(raw []byte) []byte {
 	return raw[:bytes.IndexAny(raw, space+"/>")]
 }
 
-// splitAttributes splits what follows the name in a start tag. The tokenizer does not report the positions of
-// attributes, which are needed to keep untouched ones as they are.
+// splitAttributes parses s, the part of a start tag after the name. The tokenizer does not report the source positions
+// of attributes, which are needed to copy unmodified attributes byte for byte.
 func splitAttributes(s string) (list []Attribute, tail string) {
 	until := func(s, stop string) int {
 		if i := strings.IndexAny(s, stop); i >= 0 {
@@ -88,8 +89,8 @@ func (u *Unit) index(name string) int {
 	return slices.IndexFunc(u.Attributes(), func(a Attribute) bool { return a.Name == name })
 }
 
-// SetAttribute sets an attribute. Only quotation marks in value are escaped, so that a value that was read can be
-// written back.
+// SetAttribute sets an attribute. Only quotation marks in value are escaped, so the result of [Unit.Attribute] can be
+// written back without being escaped twice.
 func (u *Unit) SetAttribute(name, value string) error {
 	if name == "" || strings.ContainsAny(name, space+"/>=<\"'\x00") {
 		return fmt.Errorf("%q is not an attribute name", name)
@@ -109,7 +110,7 @@ func (u *Unit) RemoveAttribute(name string) {
 	name = lower(name)
 	for i, a := range u.Attributes() {
 		if a.Name == name && i+1 < len(u.attributes) {
-			u.attributes[i+1].changed = true // it has a new neighbor
+			u.attributes[i+1].changed = true // startTag may have to separate this attribute from its new predecessor
 		}
 	}
 	if u.index(name) >= 0 {
@@ -126,7 +127,8 @@ func (u *Unit) Rename(name string) error {
 	return nil
 }
 
-// startTag returns a changed start tag. What is written after a change must not merge with its new neighbor.
+// startTag serializes a modified start tag. It adds spaces or empty quotes where adjacent parts of the tag would
+// otherwise be parsed as one attribute.
 func (u *Unit) startTag() []byte {
 	b := append([]byte("<"), u.newName...)
 	if u.newName == "" {

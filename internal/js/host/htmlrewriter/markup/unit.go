@@ -19,35 +19,37 @@ const (
 	Text
 	Comment
 	Doctype
-	End // of the document
+	End // the end of the document
 )
 
-// Content is inserted markup. It is read only when it is written out, so it can be filled in after its insertion.
+// Content is markup to insert. The rewriter does not read HTML until it writes the output, so the caller may insert a
+// Content first and set HTML later.
 type Content struct{ HTML string }
 
 // Unit is a part of the document that a rule selects. It can be changed until the next call of [Rewriter.Next].
 type Unit struct {
 	Kind Kind
-	// Rules are the indexes of the rules that select it, in ascending order. The caller must not change them.
+	// Rules are the indexes of the rules that select the unit, in ascending order. The caller must not change them.
 	Rules []int
-	// Name is that of an element or end tag, in lower case.
+	// Name is the lowercase tag name of an element or end tag.
 	Name string
 	// Namespace is the URI of an element's namespace.
 	Namespace string
 	// SelfClosing reports that a start tag ends in "/>". Void reports that the element has no content and no end tag.
 	SelfClosing, Void bool
-	// Last marks the empty unit that follows each text.
+	// Last marks the empty unit that follows each text node.
 	Last bool
 	// Removed reports that the unit was removed or replaced.
 	Removed bool
-	// OnEndTag makes the end of an element a unit, whose OnEndTag has the same value.
+	// OnEndTag, if the caller sets it on an element, makes [Rewriter.Next] also return the element's end tag. The value
+	// is copied to the end tag's unit.
 	OnEndTag any
 
 	raw        []byte
 	changed    bool // raw is outdated
 	newName    string
 	attributes []Attribute
-	tail       string // of a start tag, after the attributes; empty until they are split
+	tail       string // the part of a start tag after the attributes; empty until Attributes has parsed the tag
 
 	before, after     []*Content // after is in reverse order
 	prepend, appended []*Content // prepend is in reverse order
@@ -72,13 +74,13 @@ func (u *Unit) SetInnerContent(c *Content) {
 	u.prepend, u.appended, u.emptied = []*Content{c}, nil, true
 }
 
-// Replace replaces the unit, with its content.
+// Replace replaces the unit, including its content, with c.
 func (u *Unit) Replace(c *Content) {
 	u.Remove()
 	u.replacement = c
 }
 
-// Remove removes the unit, with its content.
+// Remove removes the unit, including its content.
 func (u *Unit) Remove() { u.Removed, u.emptied, u.prepend, u.appended = true, true, nil, nil }
 
 // RemoveAndKeepContent removes the tags of an element.
