@@ -6,28 +6,31 @@ import (
 	"time"
 )
 
-// The limits of a call grow with its input, so that work in proportion to the input fits whatever its size.
+// The limits of a call grow with the size of its input, so that a script whose work is linear in that size stays within
+// them.
 const (
-	// bytesPerCPU is the size of buffered bodies for which a call gets its CPU limit once more.
+	// bytesPerCPU is the number of buffered body bytes that add one Limits.CPU to a call's CPU limit.
 	bytesPerCPU = 16 << 10
 	// heapPerByte is the increase in a call's heap limit for each byte of a large body.
 	heapPerByte = 64
-	// spareHeapPerByte replaces it while the process has memory to spare. A copy of a parsed body of tiny objects needs it.
+	// spareHeapPerByte is used instead of heapPerByte while the process has memory to spare. A script needs this much
+	// to copy a parsed body that consists of tiny objects.
 	spareHeapPerByte = 384
-	// chunksPerCPU is the number of stream chunks for which a stretch gets its CPU limit once more, up to maxChunks.
+	// chunksPerCPU is the number of stream chunks that add one Limits.CPU to the CPU limit. At most maxChunks count.
 	chunksPerCPU = 100
 	maxChunks    = 30 * chunksPerCPU
-	// bytesPerChunk converts the bytes that a stream has received to chunks. One read can bring hundreds of events.
+	// bytesPerChunk is the number of received bytes that count as one chunk. Counting reads would not be enough,
+	// because one read can contain hundreds of events.
 	bytesPerChunk = 64
 )
 
-// cpuLimit returns the limit of the running stretch.
+// cpuLimit returns the current CPU limit, including the allowance for bodies and streams.
 func (s *slot) cpuLimit() time.Duration {
 	more := s.buffered.Load()/bytesPerCPU + min(s.chunks.Load(), maxChunks)/chunksPerCPU
-	return max(s.cpu, s.cpu*time.Duration(1+more)) // in case of overflow
+	return max(s.cpu, s.cpu*time.Duration(1+more)) // max guards against overflow
 }
 
-// heapLimit returns the limit of growth.
+// heapLimit returns the limit on heap growth, including the allowance for large bodies.
 func (s *slot) heapLimit() uint64 {
 	size := uint64(s.buffered.Load())
 	if size <= smallBody {
@@ -50,14 +53,15 @@ func spareHeap() uint64 {
 	return 0
 }
 
-// allow raises the limits to those for size bytes of buffered bodies.
+// allow raises the CPU and heap limits for a call that has buffered size bytes of bodies.
 func (s *slot) allow(size int64) {
 	if size >= bytesPerCPU && size > s.buffered.Load() {
 		s.buffered.Store(size)
 	}
 }
 
-// CountBody counts size bytes that reach the script indirectly as a buffered body, unless the call has buffered as much.
+// CountBody raises the call's count of buffered body bytes to at least size. Use it for data that reaches the script
+// without being read as a body.
 func CountBody(vm *VM, size int) {
 	if b := vm.BodiesFor(int64(size)); b != nil {
 		if more := int64(size) - b.size.Load(); more > 0 {
@@ -66,8 +70,8 @@ func CountBody(vm *VM, size int) {
 	}
 }
 
-// ChunkReceived restarts the CPU limit for size bytes that a stream has read. They may have arrived while the script was
-// busy with earlier ones, so that it has not waited. It must be called on the event loop.
+// ChunkReceived restarts the CPU limit after a stream has read size bytes. Normally a wait restarts the limit, but a
+// script never waits if data arrives faster than it is processed. ChunkReceived must be called on the event loop.
 func ChunkReceived(vm *VM, size int) {
 	vm.slot.leave()
 	vm.slot.enter()

@@ -25,8 +25,9 @@ func Async[T any](vm *VM, work func(context.Context) (T, error), convert func(*V
 	return p
 }
 
-// Cancelable is like [Async] for work that the script can cancel. The caller then stops the work and calls canceled,
-// after which the call may end without retiring the VM. A reason other than nil rejects the promise at once.
+// Cancelable is like [Async] for work that the script can cancel. To cancel, stop the work and call the returned
+// function; the VM can then be reused even if the call ends before work returns. A non-nil reason rejects the promise
+// immediately.
 func Cancelable[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) (_ goja.Value, canceled func(reason goja.Value)) {
 	p, resolve, reject := vm.NewPromise()
 	if vm.loop.pending >= maxAsync {
@@ -102,7 +103,7 @@ func (vm *VM) Blocking(fn func()) {
 	before := vm.slot.dog.ticks.Load()
 	defer func() {
 		if vm.slot.dog.ticks.Load()-before > 1 {
-			vm.slot.enter() // the script has really waited
+			vm.slot.enter() // fn blocked for more than one tick, so restart the CPU limit
 		} else {
 			vm.slot.resume()
 		}

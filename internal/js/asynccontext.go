@@ -2,17 +2,17 @@ package js
 
 import "github.com/dop251/goja"
 
-// asyncContext carries a value from script to the promise reactions and timers that it registers. A VM has none
-// until [VM.SetAsyncContext] is first called.
+// asyncContext propagates a value from the running script to the promise reactions and timers that the script
+// registers. A VM has no asyncContext until [VM.SetAsyncContext] is first called.
 //
-// goja reports reactions to the [asyncTracker], but not the jobs that call the then method of a thenable, in which
-// query builders do their work. So each change of the value also adds a marker to the job queue, and a job that is
-// not a reaction gets the value of the marker before it. Every marker is followed by an empty one, so no value
-// outlives the queue.
+// goja reports reactions to the [asyncTracker]. It does not report the jobs that call the then method of a thenable,
+// which is where query builders do their work. To cover those jobs, each change of the value adds a marker to the job
+// queue: a no-op reaction that carries the value. An unreported job inherits the value of the preceding marker. Running
+// a marker queues another with a nil value, so no value remains set once the queue is empty.
 type asyncContext struct {
-	current goja.Value // of the running script
-	queued  goja.Value // of the last marker that was added
-	ambient goja.Value // of the last marker that has run
+	current goja.Value // value of the running script
+	queued  goja.Value // value of the marker that was queued last
+	ambient goja.Value // value of the marker that ran last
 	marking bool       // the reaction that is being registered is a marker
 	enqueue func()     // registers a reaction that does nothing
 }
@@ -39,7 +39,7 @@ func (c *asyncContext) enter(v goja.Value) {
 	c.mark(v)
 }
 
-// mark gives v to the jobs that are queued from now on.
+// mark queues a marker, so that jobs queued from now on inherit v.
 func (c *asyncContext) mark(v goja.Value) {
 	if c.queued != v {
 		c.queued, c.marking = v, true
@@ -56,8 +56,8 @@ func (vm *VM) AsyncContext() goja.Value {
 	return vm.context.current
 }
 
-// SetAsyncContext sets a value, an object or nil, for the running script and for the promise reactions and timers
-// that it registers from now on. No other call ever sees it.
+// SetAsyncContext sets the value that [VM.AsyncContext] returns; v must be an object or nil. Promise reactions and
+// timers that the script registers from now on inherit v. Other calls never see it.
 func (vm *VM) SetAsyncContext(v goja.Value) {
 	if vm.context == nil {
 		if v == nil {
@@ -73,8 +73,8 @@ func (vm *VM) SetAsyncContext(v goja.Value) {
 // passes it back when the reaction runs.
 type asyncTracker VM
 
-// callToken identifies a call and a value of its [asyncContext]. It is created when the first such reaction is
-// registered.
+// callToken records the call that registered a promise reaction, and the [asyncContext] value at that time. Tokens are
+// created on demand and shared between reactions.
 type callToken struct {
 	call    uint64
 	context goja.Value
@@ -91,7 +91,7 @@ func (t *asyncTracker) Grab() any {
 		}
 		value = c.current
 	}
-	if t.foreign && t.loop.timers.resumed { // what an earlier call's timer starts stays apart from this call
+	if t.foreign && t.loop.timers.resumed { // work started by an earlier call's timer does not belong to this call
 		return &callToken{}
 	}
 	if t.token == nil || t.token.call != t.call || t.token.context != value {

@@ -59,7 +59,7 @@ func (vm *VM) numeric(v goja.Value) goja.Value {
 // shift checks and returns the right operand of a shift.
 func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
-	if isObject(v) { // it is converted after the first operand
+	if isObject(v) { // defer the check, because the left operand must be converted first
 		later := vm.rt.CreateObject(nil)
 		_ = later.Set("valueOf", func(goja.FunctionCall) goja.Value {
 			return vm.shift(goja.FunctionCall{Arguments: []goja.Value{vm.primitive(v)}})

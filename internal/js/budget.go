@@ -10,11 +10,13 @@ import (
 )
 
 const (
-	// smallBody is how many bytes of bodies a call may hold outside the budget. Limits.VMs bounds their sum.
+	// smallBody is the number of body bytes that a call may buffer without reserving them in the budget. Limits.VMs
+	// bounds the total across calls.
 	smallBody = 64 << 10
-	// maxQueueWait is how long a call waits for a resource that others are about to release.
+	// maxQueueWait is the longest time that a call waits for other calls to release a resource.
 	maxQueueWait = 10 * time.Second
-	// maxTurn is the time after which a turn expires, so that runaway scripts cannot block all large bodies.
+	// maxTurn is the longest time that a call may hold a permit from Engine.turns. Permits expire so that runaway
+	// scripts cannot block the processing of all large bodies.
 	maxTurn = 5 * time.Second
 )
 
@@ -60,19 +62,19 @@ func (b *budget) addPartial(n int64) bool {
 // Bodies accounts for the bodies that one call buffers. Its methods may be called from any goroutine.
 type Bodies struct {
 	budget  *budget
-	ctx     context.Context // of the call
+	ctx     context.Context // context of the call
 	fail    context.CancelCauseFunc
 	maxWait time.Duration
 
-	size  atomic.Int64 // bytes so far
-	fresh atomic.Bool  // a large body has grown since the script's last turn
+	size  atomic.Int64 // total bytes buffered so far
+	fresh atomic.Bool  // whether a large body has grown since VM.admit last ran
 
-	lock     *semaphore.Weighted // guards the following, also while waiting for the budget
+	lock     *semaphore.Weighted // guards the fields below; stays held while Add waits for the budget
 	reserved int64
 	isFull   bool
 }
 
-// Bodies returns the account of the running call.
+// Bodies returns the tracker for the bodies that the running call buffers.
 func (vm *VM) Bodies() *Bodies {
 	if vm.bodies == nil {
 		ctx := vm.Context()
@@ -81,15 +83,15 @@ func (vm *VM) Bodies() *Bodies {
 			ctx: ctx, fail: vm.cancel, maxWait: min(maxQueueWait, vm.limits.Timeout/3),
 		}
 		if !vm.active {
-			return b // its context has ended, so it reserves nothing
+			return b // outside a call, ctx is canceled, so b reserves nothing
 		}
 		vm.bodies = b
 	}
 	return vm.bodies
 }
 
-// BodiesFor is like [VM.Bodies] for a body of the given size, or -1 if unknown. For a small body it returns nil, which
-// counts nothing.
+// BodiesFor is like [VM.Bodies] for a body of the given size; pass -1 if the size is unknown. It returns nil for a
+// small body, which needs no reservation. [Bodies.Reader] accepts a nil receiver.
 func (vm *VM) BodiesFor(size int64) *Bodies {
 	if size >= 0 && size <= smallBody {
 		vm.slot.allow(size)
@@ -167,9 +169,10 @@ func (b *Bodies) acquire(s *semaphore.Weighted, n int64, cause error) bool {
 	return s.Acquire(b.ctx, n) == nil
 }
 
-// trim turns a full reservation into a partial one, if that fits.
+// trim shrinks a full reservation to the bytes actually buffered, if the budget has room for another partial
+// reservation.
 func (b *Bodies) trim() {
-	if !b.lock.TryAcquire(1) { // another body is waiting
+	if !b.lock.TryAcquire(1) { // Add is reserving memory for another body of this call
 		return
 	}
 	defer b.lock.Release(1)
@@ -179,20 +182,21 @@ func (b *Bodies) trim() {
 	}
 }
 
-// release returns the reservation. The call's context has ended.
+// release returns the reserved bytes to the budget. The call's context must already be canceled.
 func (b *Bodies) release() {
-	_ = b.lock.Acquire(context.Background(), 1) // it cannot fail, and is never released
+	_ = b.lock.Acquire(context.Background(), 1) // cannot fail; the lock stays held so that Add reserves no more
 	if !b.isFull {
 		b.budget.partial.Add(-b.reserved)
 	}
 	b.budget.bytes.Release(b.reserved)
 }
 
-// admit is called before a script sees the result of Go work. If that may be a large body, it raises the call's
-// limits in proportion, and waits for a turn. Parsed bodies are many times larger than their text, and processing
-// more of them at once than there are processors would only use more memory. The slot is entered.
+// admit is called before a script receives the result of Go work. It raises the call's limits in proportion to the
+// buffered bodies. If a large body has grown, admit also waits for a permit from Engine.turns. There is one permit per
+// processor: parsed bodies are many times larger than their text, and more concurrency would only use more memory. The
+// slot must be marked as running.
 //
-// It reports false if the call has ended instead. The script is then interrupted.
+// If the call's context has ended after that wait, admit interrupts the script and returns false.
 func (vm *VM) admit() bool {
 	b := vm.bodies
 	if b == nil {
@@ -217,7 +221,7 @@ func (vm *VM) admit() bool {
 	return true
 }
 
-// endTurn lets the next script process its large body.
+// endTurn releases the call's permit to process a large body, if it holds one.
 func (vm *VM) endTurn() {
 	if vm.turn != nil && vm.turn.Stop() {
 		vm.engine.turns.Release(1)

@@ -39,7 +39,7 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 
 var arrayBufferType = reflect.TypeFor[goja.ArrayBuffer]()
 
-// isBuffer reports whether obj is an ArrayBuffer. goja's class name for one is just Object.
+// isBuffer reports whether obj is an ArrayBuffer. ClassName cannot tell, because goja returns "Object".
 func isBuffer(obj *goja.Object) bool { return obj.ExportType() == arrayBufferType }
 
 func bufferBytes(obj *goja.Object) ([]byte, bool) {

@@ -79,7 +79,7 @@ func (vm *VM) capTypedArrays(one *goja.Object) {
 	length := native(describe(goja.FunctionCall{Arguments: []goja.Value{common, vm.rt.ToValue("length")}}).(*goja.Object).Get("get"))
 	_ = vm.capJoin(common, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
 	_ = vm.limit(one.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
-		if s, ok := call.Argument(0).(goja.String); ok { // goja cannot create one from a primitive string
+		if s, ok := call.Argument(0).(goja.String); ok { // goja cannot create a typed array from a primitive string
 			call.Arguments = append([]goja.Value{s.ToObject(vm.rt)}, call.Arguments[1:]...)
 		}
 	})
@@ -98,7 +98,7 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 		return obj
 	}).(*goja.Object)
 	// These are ordinary objects, so the calls cannot fail.
-	_ = capped.SetPrototype(original.Prototype()) // not original, which scripts could then reach
+	_ = capped.SetPrototype(original.Prototype()) // inheriting from original would expose it to scripts
 	for _, static := range original.GetOwnPropertyNames() {
 		writable, configurable := goja.FLAG_TRUE, goja.FLAG_TRUE
 		switch static {
@@ -109,7 +109,7 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 		}
 		_ = capped.DefineDataProperty(static, original.Get(static), writable, configurable, goja.FLAG_FALSE)
 	}
-	if capped.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit it
+	if capped.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit Symbol.species
 		species := vm.Func("get [Symbol.species]", 0, func(call goja.FunctionCall) goja.Value { return call.This })
 		_ = capped.DefineAccessorPropertySymbol(goja.SymSpecies, species, nil, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	}

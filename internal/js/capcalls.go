@@ -9,8 +9,8 @@ import (
 // maxArguments is the maximum length of an argument list that is passed as an array.
 const maxArguments = 1_000_000
 
-// arrayMethods lists the methods that visit every index below the receiver's length, even if it is not an array. On
-// arrays, holes trigger a checkpoint.
+// arrayMethods lists the methods that visit every index below the receiver's length, even if the receiver is not an
+// array. Real arrays need no length check, because reading a hole checks for an interrupt.
 var arrayMethods = map[string]bool{
 	"concat": true, "copyWithin": true, "every": true, "fill": true, "filter": true, "find": true, "findIndex": true,
 	"findLast": true, "findLastIndex": true, "flatMap": true, "forEach": true, "includes": true, "indexOf": true,
@@ -54,7 +54,7 @@ func (vm *VM) checkArguments(list goja.Value) {
 	}
 }
 
-// checkReceiver throws if fn is an array method and this is a non-array whose length is too large.
+// checkReceiver throws if fn is an array method and its receiver is a non-array object with too large a length.
 func (vm *VM) checkReceiver(fn, this goja.Value) {
 	obj, ok := this.(*goja.Object)
 	if !ok || obj.ClassName() == "Array" {
@@ -69,7 +69,7 @@ func (vm *VM) checkReceiver(fn, this goja.Value) {
 
 func newProxy(vm *VM) goja.Value {
 	if err := vm.capPrototypes(); err != nil {
-		panic(err) // goja has changed
+		panic(err) // only possible with an incompatible version of goja
 	}
 	return vm.builtin("Proxy")
 }
@@ -86,8 +86,9 @@ func (vm *VM) capPrototypes() error {
 	return proto.DefineAccessorProperty("__proto__", accessor.Get("get"), accessor.Get("set"), goja.FLAG_TRUE, goja.FLAG_FALSE)
 }
 
-// checkPrototype throws if a lookup in proto can lead back to v through the target or the handler of a proxy. It would
-// recurse forever without running any JavaScript. goja itself rejects only the cycles without a proxy.
+// checkPrototype throws if making proto the prototype of v would create a cycle through the target or handler of a
+// proxy. A property lookup would then recurse forever without running any JavaScript. goja itself rejects only cycles
+// that contain no proxy.
 func (vm *VM) checkPrototype(v, proto goja.Value) {
 	first, _ := proto.(*goja.Object)
 	for first != nil && first.ExportType() != proxyType {

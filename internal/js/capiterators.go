@@ -2,9 +2,10 @@ package js
 
 import "github.com/dop251/goja"
 
-// goja drains an iterator without allocating a result per element, unless its next method has been replaced. A dense
-// array ends quickly and the holes of a sparse one trigger a checkpoint, so next is wrapped with a checkpoint only once
-// a script has an iterator that is very long relative to its memory use.
+// Wrapping an iterator's next method with a checkpoint makes iteration interruptible, but also slower, because goja
+// then allocates a result per element. Most iterators need no wrapper: a dense array ends quickly, and the holes of a
+// sparse array already trigger a checkpoint. So next is wrapped only after a script creates an iterator that is very
+// long relative to its memory use.
 
 // shortIteration is the most elements that a built-in may read from an iterator without a checkpoint.
 const shortIteration = 1 << 16
@@ -27,7 +28,7 @@ func (vm *VM) watchIterator(iterator goja.Value) {
 // watchedIterators is the key in VM.Value that marks a prototype of iterators as watched.
 type watchedIterators struct{ proto *goja.Object }
 
-// watchArrayIterators watches the iterators of arrays, array-like objects and typed arrays.
+// watchArrayIterators adds checkpoints to the iterators of arrays, array-like objects and typed arrays.
 func (vm *VM) watchArrayIterators() {
 	list := vm.rt.NewArray()
 	if values, ok := goja.AssertFunction(orUndefined(list.GetSymbol(goja.SymIterator))); ok {
@@ -35,7 +36,8 @@ func (vm *VM) watchArrayIterators() {
 	}
 }
 
-// checkKeys watches the iterator of Array.prototype.keys, which reads no element.
+// checkKeys adds checkpoints to array iterators if Array.prototype.keys may yield many keys. That iterator reads no
+// elements, so array holes do not trigger a checkpoint.
 func (vm *VM) checkKeys(_ string, call *goja.FunctionCall) {
 	if obj, ok := call.This.(*goja.Object); !ok || !isPlainArray(obj) || obj.Get("length").ToInteger() > shortIteration {
 		vm.watchArrayIterators()
@@ -48,7 +50,7 @@ func isPlainArray(obj *goja.Object) bool {
 	return !proxy && obj.ClassName() == "Array"
 }
 
-// capStringIterator watches the iterators of long strings.
+// capStringIterator adds checkpoints to string iterators once a script iterates over a long string.
 func (vm *VM) capStringIterator(proto *goja.Object) error {
 	original := native(proto.GetSymbol(goja.SymIterator))
 	fn := vm.Func("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {

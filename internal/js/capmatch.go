@@ -32,7 +32,7 @@ func (vm *VM) installMatching() error {
 	genericSplit := native(proto.GetSymbol(goja.SymSplit))
 	split := vm.Func("[Symbol.split]", 2, func(call goja.FunctionCall) goja.Value {
 		re, ok := call.This.(*goja.Object)
-		if ok && isRegExp(re) && re.Prototype() == proto && len(re.GetOwnPropertyNames()) == 1 && // lastIndex
+		if ok && isRegExp(re) && re.Prototype() == proto && len(re.GetOwnPropertyNames()) == 1 && // the only own property is lastIndex
 			proto.Get("exec") == execFn && proto.Get("constructor") == vm.regex {
 			return vm.splitAt(exec, re, call)
 		}
@@ -124,7 +124,7 @@ func (vm *VM) useRegExp() *goja.Object {
 			vm.checkLength(name, s, maxString)
 		})
 		if err := errors.Join(escape, vm.installMatching()); err != nil {
-			panic(err) // goja has changed
+			panic(err) // only possible with an incompatible version of goja
 		}
 		if vm.prog.UsesTranslatedRegex {
 			vm.showWritten()

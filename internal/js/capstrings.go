@@ -10,8 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
 )
 
-// checkConcatenation returns the result of a + or +=, and stops the script if it is a string that would exceed the
-// heap limit. goja allocates it only when it is read.
+// checkConcatenation receives the result of + or += and returns it unchanged. It stops the script if the result is a
+// string longer than the heap limit. The watchdog cannot detect such a string, because goja allocates it only on the
+// first read.
 func (vm *VM) checkConcatenation(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if s, ok := v.(goja.String); ok && float64(s.Length()) > float64(vm.limits.Heap) {

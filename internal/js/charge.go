@@ -14,11 +14,11 @@ var epoch = time.Now().Add(-tick) //nolint:gochecknoglobals // it never changes
 
 // clocks is the watchdog's sample of the process at a tick.
 type clocks struct {
-	real       time.Duration // since epoch
-	cpu        time.Duration // used by the process since it started
+	real       time.Duration // wall time since epoch
+	cpu        time.Duration // CPU time that the process has used
 	processors int           // GOMAXPROCS
 	wanted     int           // running and runnable goroutines, excluding the watchdog's
-	turned     bool          // whether each of them has been scheduled since this was last true
+	turned     bool          // whether a scheduler round has completed; see watchdog.queue
 }
 
 func (w *watchdog) readClocks() clocks {
@@ -33,7 +33,8 @@ func (w *watchdog) readClocks() clocks {
 	}
 }
 
-// queue waits for one scheduler round, as a preempted script does.
+// queue yields the processor and clears w.queued when it is scheduled again. This detects the end of a scheduler round,
+// which is how long a preempted script waits.
 func (w *watchdog) queue() {
 	runtime.Gosched()
 	w.queued.Store(false)

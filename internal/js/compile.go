@@ -31,18 +31,18 @@ type Program struct {
 	entry     string
 	entryFile string
 	mask      uint32
-	firstRun  bool     // the first run reads the data export, and collects warnings
-	warnings  []string // about hooks
+	firstRun  bool     // true until the first run has read the data export and collected warnings
+	warnings  []string // warnings about how the module defines its hooks
 	data      []byte   // JSON of the export that Options.Data names, or nil
 	regexes   *sharedRegexes
 	english   *sync.Once // warns once that Intl lacks a locale
 }
 
-// Has reports whether the program has the hook with that number.
+// Has reports whether the program defines the hook at the given index of Options.Hooks.
 func (p *Program) Has(hook int) bool { return p.mask&(1<<hook) != 0 }
 
-// Data returns the export that Options.Data names as JSON, or nil if it is missing or a function. A value that cannot
-// be serialized yields null.
+// Data returns the JSON encoding of the export named by Options.Data, or nil if the export is missing or is a function.
+// A value that cannot be serialized yields null.
 func (p *Program) Data() []byte { return p.data }
 
 // Imports reports whether the entry imports module, directly or indirectly.
@@ -89,7 +89,7 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 		return nil, &Error{Kind: Import, Message: "no module"}
 	}
 	lim = lim.withDefaults()
-	// Concurrent callers share one compilation. If its caller cancels, one of the others starts it again.
+	// Concurrent callers share one compilation. If the caller that started it cancels, another caller restarts it.
 	key := contentHash(sources, uint64(lim.CPU))
 	p, err := e.cache.Get(ctx, key, otter.LoaderFunc[[32]byte, *Program](func(ctx context.Context, key [32]byte) (*Program, error) {
 		if p := e.programs.get(key); p != nil {
@@ -114,7 +114,8 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 	return p, err
 }
 
-// tryVM runs a program for the first time, and completes it. It adds a source position to a NotFunction error.
+// tryVM runs p for the first time, and records its hooks and data export in p. It adds a source position to a
+// NotFunction error.
 func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source) (*VM, error) {
 	vm, err := e.newVM(ctx, p, lim, nil)
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Kind == NotFunction {

@@ -13,7 +13,7 @@ import (
 const (
 	// maxLines is the most lines that one hook call may write to the console.
 	maxLines = 1000
-	// maxLogged is the corresponding limit in bytes.
+	// maxLogged is the most bytes that one hook call may write to the console.
 	maxLogged = 256 << 10
 )
 
@@ -144,8 +144,8 @@ func (vm *VM) consoleFields() []zap.Field {
 func (c *console) trace(args []goja.Value) {
 	c.write(zapcore.DebugLevel, func() string {
 		stack := c.vm.newError("Error", "").Get("stack").String()
-		_, stack, _ = strings.Cut(cleanStack(stack), "\n") // the message
-		_, stack, _ = strings.Cut(stack, "\n")             // this function
+		_, stack, _ = strings.Cut(cleanStack(stack), "\n") // drop the message line
+		_, stack, _ = strings.Cut(stack, "\n")             // drop the frame of console.trace
 		return strings.TrimRight("Trace"+after(": ", c.vm.Format(args))+"\n"+stack, "\n")
 	})
 }

@@ -15,7 +15,7 @@ const maxDateLength = 1024
 var (
 	// isoDate is the format of ECMA-262, in either case, and with an optional colon in the offset.
 	isoDate = regexp.MustCompile(`^(\d{4}|[+-]\d{6})(?:-(\d\d)(?:-(\d\d))?)?(?:t(\d\d):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(z|[+-]\d\d(?::?\d\d)?)?)?$`)
-	// dateToken is a token of the other formats: a time, a number, a word, a comment or one character.
+	// dateToken matches one token of a non-ISO date: a time, a number, a word, a comment or a single character.
 	dateToken = regexp.MustCompile(`(?s)(\d+):(\d\d?)(?::(\d\d?)(?:\.(\d+))?)?|\d+|\pL+|\([^()]*(?:\([^()]*\)[^()]*)*\)|.`)
 	// dateOffset is an offset from UTC.
 	dateOffset = regexp.MustCompile(`^([+-])(\d\d??)(?::?(\d\d))?\b`)
@@ -63,7 +63,7 @@ func dateNumber(s string) int {
 	return int(n)
 }
 
-// setTime takes hours, minutes, seconds and the fraction of a second.
+// setTime sets the time of day from m, which holds the hours, minutes, seconds and fraction of a second.
 func (d *dateFields) setTime(m []string) {
 	d.hour, d.minute, d.second, d.milli = dateNumber(m[0]), dateNumber(m[1]), dateNumber(m[2]), dateNumber((m[3] + "000")[:3])
 }
@@ -91,7 +91,7 @@ func (d *dateFields) readISO(m []string) bool {
 	return m[1] != "-000000" && (len(m[8]) < 2 || d.readOffset(m[8]) > 0)
 }
 
-// readLegacy reads the other formats. Words before the first number, such as the weekday, are ignored.
+// readLegacy reads a date that is not in ISO format. Words before the first number, such as the weekday, are ignored.
 func (d *dateFields) readLegacy(s string) bool {
 	var numbers []string
 	timed := false
@@ -152,7 +152,7 @@ func (d *dateFields) readWord(word string, timed, started bool) bool {
 	return ok && started
 }
 
-// zoneHours returns the offset of a time zone of RFC 5322 or of Europe.
+// zoneHours returns the UTC offset for an RFC 5322 or European time zone abbreviation.
 func zoneHours(name string) (hours int, ok bool) {
 	hours, ok = map[string]int{
 		"z": 0, "ut": 0, "utc": 0, "gmt": 0, "wet": 0, "west": 1, "cet": 1, "cest": 2, "eet": 2, "eest": 3,
@@ -161,7 +161,8 @@ func zoneHours(name string) (hours int, ok bool) {
 	return hours, ok
 }
 
-// setDay assigns the numbers outside the time. The year comes first if the first number cannot be a day.
+// setDay sets the year, month and day from the numbers that are not part of the time of day. The first number is the
+// year if it cannot be a day.
 func (d *dateFields) setDay(numbers []string) bool {
 	if len(numbers) == 0 || len(numbers) > 3 || d.month != 0 && len(numbers) > 2 {
 		return false

@@ -34,7 +34,8 @@ type Global = Export
 
 // Options configure an Engine. They must not be changed afterwards.
 type Options struct {
-	// Hooks are the names of the functions to look up in the entry module, in bit order. There may be at most 32.
+	// Hooks are the names of the functions to look up in the entry module. A hook is identified by its index. There may
+	// be at most 32.
 	Hooks []string
 	// Aliases map names in Hooks to alternative names. An alias is used only if the hook itself is absent.
 	Aliases map[string]string
@@ -55,7 +56,8 @@ type Options struct {
 	// Failed, if not nil, is called once for each failed call, load or compilation. hook is empty unless a hook call
 	// failed. It must not block.
 	Failed func(hook string, kind Kind)
-	// Replays is set for the engine of a rehearsal: see [VM.Now] and [VM.Random].
+	// Replays is true if the engine replays requests for a rehearsal. Scripts then get a fixed clock and repeatable
+	// random numbers; see [VM.Now] and [VM.Random].
 	Replays bool
 }
 
@@ -83,8 +85,8 @@ type Engine struct {
 	vmMax atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
 	lent  atomic.Int64 // VMs that are borrowed or reserved
 
-	budgets sync.Map            // of *budget, by capacity and body limit
-	turns   *semaphore.Weighted // for processing large bodies: one per processor
+	budgets sync.Map            // maps a capacity and a body limit to their *budget
+	turns   *semaphore.Weighted // permits to process a large body, one per processor
 
 	poolsMu sync.Mutex
 	pools   []*Pool // pools that may have VMs

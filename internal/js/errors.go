@@ -68,7 +68,7 @@ type Error struct {
 	// Err is the cause, if it is a Go error.
 	Err error
 
-	touched bool // whether a stub was used before this happened
+	touched bool // whether the script used the stub of an unresolved import before it failed
 }
 
 // Error returns position, hook and message: "auth.ts:3:7: requestHandler: TypeError: x is not a function".

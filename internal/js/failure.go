@@ -136,7 +136,7 @@ func contextKind(ctx context.Context) Kind {
 
 func (vm *VM) contextError(ctx context.Context) *Error {
 	e := contextError(ctx)
-	if e.Kind == Timeout && ctx == vm.own && vm.ctx.Err() == nil { // the limit is ours, not the caller's
+	if e.Kind == Timeout && ctx == vm.own && vm.ctx.Err() == nil { // Limits.Timeout expired, not the caller's deadline
 		e.Message = vm.tookLonger()
 	}
 	return e
@@ -163,7 +163,7 @@ func (vm *VM) rejection(p *goja.Promise, op goja.PromiseRejectionOperation) {
 	vm.handled(p)
 }
 
-// handled forgets a rejected promise.
+// handled removes p from the list of unhandled rejections.
 func (vm *VM) handled(p *goja.Promise) {
 	if i := slices.Index(vm.rejected, p); i >= 0 {
 		vm.rejected = slices.Delete(vm.rejected, i, i+1)

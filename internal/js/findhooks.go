@@ -37,7 +37,7 @@ func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 		if v == nil {
 			continue
 		}
-		if b.member(h) != nil && !b.touched() { // the stub of another module has every member
+		if b.member(h) != nil && !b.touched() { // a stub for an unresolved import appears to have every member
 			b.warn("", "%s is the hook, so the gateway does not call %s of the default export; rename %[1]s if it should", name, h.member)
 		}
 		fn, err := b.callable(name, v, this)
@@ -53,7 +53,7 @@ func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 	return nil, nil
 }
 
-// callable converts v, found under name, to a hook. this is its receiver, or nil.
+// callable converts v, found under name, to a hook. If the parameter this is not nil, it becomes the hook's receiver.
 func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja.Callable, *Error) {
 	fn, ok := goja.AssertFunction(v)
 	switch {
@@ -66,7 +66,7 @@ func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja
 }
 
 // find returns what the module exports under a name, or nil: a named export, a member of the default export, or the
-// default export itself if it is a function of that name. For a member, this is the default export.
+// default export itself if it is a function of that name. For a member, the second result is the default export.
 func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
 	if v := present(objectAt(b.obj, "exported"), name); v != nil && !b.vm.prog.Unexported[name].Bundled {
 		return v, nil
@@ -82,19 +82,19 @@ func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
 	return present(objectAt(objectAt(b.obj, "declared"), "exports"), name), nil
 }
 
-// isHelper reports whether a member of the default export belongs to the implementation of a Worker, as errorHandler
-// of a Hono application does.
+// isHelper reports whether the named member of the default export is an internal method of a Worker, and therefore not
+// a hook. An example is the errorHandler of a Hono application.
 func (b *bundleArg) isHelper(name string) bool {
 	found, helper := b.vm.prog.Helpers[name]
 	for _, h := range b.vm.engine.hooks {
-		helper = helper && !(h.name == name && h.lenient) // Workers have scheduled, too, and fetch may call it
+		helper = helper && !(h.name == name && h.lenient) // scheduled is a Worker handler even if fetch calls it
 	}
 	helper = helper && b.isWorker()
-	if helper && found.InLiteral { // then only an instance of a class is known not to have that literal's member
+	if helper && found.InLiteral { // the member may come from an object literal, unless the export is a class instance
 		proto := b.defaultExport().Prototype()
 		helper = proto != nil && proto.Prototype() != nil
 	}
-	if helper && (found.Position != "" || name != "errorHandler") { // any other hook may be a guard
+	if helper && (found.Position != "" || name != "errorHandler") { // always warn about other hooks: they may enforce access control
 		b.warn(found.Position, "the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export", name)
 	}
 	return helper
@@ -128,7 +128,7 @@ func (b *bundleArg) unexported(name string) goja.Value {
 	return v
 }
 
-// exportsHook is false for a plain script, whose top-level functions are its hooks.
+// exportsHook reports whether the module exports any hook. If it does not, its top-level functions are its hooks.
 func (b *bundleArg) exportsHook() bool {
 	return b.isWorker() || slices.ContainsFunc(b.vm.engine.compilerOptions.Hooks, func(name string) bool {
 		v, _ := b.find(name)

@@ -92,7 +92,7 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 			return "undefined"
 		}
 		return string(data)
-	case 'c': // CSS in browsers
+	case 'c': // browsers apply the argument as CSS; it is ignored here
 		return ""
 	}
 	return vm.Inspect(v)

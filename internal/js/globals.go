@@ -56,7 +56,7 @@ func init() {
 type globalNames struct {
 	vm       *VM
 	original *goja.Object
-	made     []string // a second lookup of one of these means that the script deleted it
+	made     []string // globals already created; another lookup means that the script deleted the global
 }
 
 func (g *globalNames) Get(key string) goja.Value {

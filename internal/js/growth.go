@@ -6,8 +6,8 @@ package js
 type growth struct {
 	base    uint64 // heap size from which growth counts
 	peak    uint64 // largest heap size that has been accounted for; at least base
-	own     uint64 // the call's part of peak - base
-	largest uint64 // the largest single step of own
+	own     uint64 // the part of peak - base that is charged to the call
+	largest uint64 // the largest single increase charged to the call
 	read    uint64 // bytes of bodies that have been charged
 }
 
@@ -29,16 +29,18 @@ func (g *growth) observe(heap heapSize, running int) {
 	g.largest = min(g.largest, g.own)
 }
 
-// chargeBodies accounts for the bodies that the call has read, total bytes so far. They are read while it waits, so no
-// rise of the heap is charged for them. A call that does not keep them is spared, because the heap does not grow.
+// chargeBodies charges the call for the bodies that it has read; total is their combined size so far. observe misses
+// this growth, because bodies are read while the call waits. The charge is capped at the actual growth of the heap, so
+// a call that discards its bodies is not penalized.
 func (g *growth) chargeBodies(total uint64) {
 	g.own, g.read = min(g.own+total-g.read, g.peak-g.base), total
 }
 
-// verdict returns Heap if the call has exceeded limit, and 0 if it may go on.
+// verdict returns Heap if the call has exceeded limit, Busy if it must stop because of memory pressure, and 0 if it may
+// continue.
 //
-// Among n busy scripts, a runaway one is charged only 1/n of what it allocates. So the more the heap has grown, the
-// less a call may contribute. Such a call has not provably exceeded its limit, and is stopped as Busy.
+// Among n busy scripts, a runaway script is charged only 1/n of what it allocates. To compensate, the allowed charge
+// shrinks as the whole heap grows. A call stopped by this rule has not provably exceeded its limit, so it gets Busy.
 func (g *growth) verdict(limit uint64) Kind {
 	switch {
 	case g.own-g.largest <= limit/8: // a single large allocation may be another goroutine's

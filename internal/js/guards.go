@@ -69,7 +69,7 @@ var builtinLimits = map[string][]builtinLimit{
 		checked((*VM).checkKeys, "keys"),
 		checked((*VM).checkConcat, "concat"),
 		checked((*VM).checkElements, "fill", "map", "sort", "toSorted", "toReversed", "toSpliced", "with"),
-		// On arrays, holes trigger a checkpoint in these.
+		// These methods need no length check on real arrays, where reading a hole checks for an interrupt.
 		checked(func(vm *VM, name string, call *goja.FunctionCall) {
 			if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
 				vm.capLength(name, obj)

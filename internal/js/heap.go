@@ -55,17 +55,17 @@ func (h *heapReader) baseline() uint64 {
 type collector struct {
 	mu   sync.Mutex // held while collecting
 	heap heapReader
-	left uint64 // bytes that were live after the last collection here
+	left uint64 // live bytes after the last collection that collect forced
 }
 
-// collect runs a garbage collection if the heap exceeds twice its last live size by more than much, and reports whether
-// it did. Only the caller blocks, which slows a client that triggers runaway scripts repeatedly without delaying
-// others.
+// collect runs a garbage collection if the heap is larger than 2*c.left + much bytes, and reports whether it did. Only
+// the caller blocks. This slows down a client that repeatedly triggers runaway scripts, and does not delay other
+// clients.
 func (c *collector) collect(much uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.heap.read(); c.heap.objects <= 2*c.left+much {
-		return false // possibly collected while waiting for mu
+		return false // another caller may have collected while this one waited for mu
 	}
 	runtime.GC()
 	c.heap.read()

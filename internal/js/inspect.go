@@ -12,10 +12,10 @@ import (
 
 const (
 	maxLine  = 16 << 10 // bytes of a console line
-	maxDepth = 4        // of objects printed
-	maxItems = 100      // of each array, object, Map and Set
+	maxDepth = 4        // nesting levels printed
+	maxItems = 100      // entries printed per array, object, Map or Set
 	maxText  = 4 << 10  // bytes of a nested string
-	maxBytes = 50       // of a Buffer
+	maxBytes = 50       // bytes printed per Buffer
 )
 
 // Inspected is a [goja.DynamicObject] that is printed as its class name followed by the result of Inspect.
@@ -42,7 +42,7 @@ func truncate(s string, n int) string {
 // The export types of classes that goja does not otherwise identify.
 var (
 	mapType = reflect.TypeFor[[][2]any]()
-	setType = reflect.TypeFor[[]any]() // and arrays
+	setType = reflect.TypeFor[[]any]() // arrays export as this type too
 )
 
 var inspectedType = reflect.TypeFor[Inspected]()

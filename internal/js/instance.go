@@ -8,13 +8,13 @@ import (
 )
 
 // instance is the target of a proxy over the Go data of a host object. goja's dynamic objects reject symbol keys,
-// property descriptors and private fields, all of which frameworks use on a Request or a URL. The proxy passes reads
-// through, and keeps what the data cannot hold in an ordinary object.
+// property descriptors and private fields, all of which frameworks use on a Request or a URL. The proxy forwards reads
+// to the Go data. Properties that the data cannot hold are stored in a separate, ordinary object.
 type instance struct {
 	data  goja.DynamicObject
 	vm    *VM
 	proxy *goja.Object
-	own   *goja.Object    // nil until a script adds a property; its prototype is the target
+	own   *goja.Object    // holds properties added by scripts; created on demand, inherits from the proxy target
 	names map[string]bool // the string keys of own, which take precedence over the data
 }
 
@@ -102,7 +102,7 @@ func flagOf(v goja.Value) goja.Flag {
 	return goja.ToFlag(v.ToBoolean())
 }
 
-// defineString defines a property with a string key. An assignment of a new property also ends here.
+// defineString defines a property with a string key. It also handles assignments to new properties.
 func (i *instance) defineString(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
 	assigned := d.Writable.Bool() && d.Enumerable.Bool() && d.Configurable.Bool() && d.Value != nil
 	if assigned && !i.names[key] && !i.data.Has(key) && i.data.Set(key, d.Value) {

@@ -19,11 +19,11 @@ import (
 // localeData is the parsed intl.txt: the data for Intl, by locale and key.
 type localeData struct {
 	locales []string
-	values  map[string]string // by locale, space, key
+	values  map[string]string // keyed by locale + " " + key
 }
 
 var readLocales = sync.OnceValue(func() localeData {
-	text, _ := polyfillFiles.ReadFile("polyfill/intl.txt") // it is embedded
+	text, _ := polyfillFiles.ReadFile("polyfill/intl.txt") // reading an embedded file cannot fail
 	d := localeData{values: map[string]string{}}
 	for line := range strings.Lines(string(text)) {
 		f := strings.SplitN(strings.TrimSuffix(line, "\n"), "\t", 3)

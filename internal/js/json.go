@@ -33,7 +33,7 @@ func (vm *VM) ParseJSON(data []byte) (goja.Value, error) {
 // ParseBody is like ParseJSON for data that is never modified afterwards. Large lazy values reference it instead of
 // copying it.
 func (vm *VM) ParseBody(data []byte) (goja.Value, error) {
-	vm.slot.allow(min(int64(len(data)), smallBody)) // larger ones have been counted
+	vm.slot.allow(min(int64(len(data)), smallBody)) // larger bodies were counted when they were read
 	return vm.parseData(data, lazySize, false)
 }
 
@@ -101,7 +101,7 @@ func (p *jsonParser) end() {
 	}
 }
 
-// fail reports the character at pos.
+// fail panics with a SyntaxError about the character at p.pos.
 func (p *jsonParser) fail(where string) {
 	if p.pos >= len(p.text) {
 		panic(&SyntaxError{"unexpected end of JSON input", p.pos})
@@ -145,7 +145,7 @@ func (p *jsonParser) member(key string) goja.Value {
 	return p.value()
 }
 
-// ordinary parses a value that is not lazy itself.
+// ordinary parses a value eagerly. Values nested in it may still be lazy.
 func (p *jsonParser) ordinary() goja.Value {
 	p.vm.checkpoint()
 	switch c := p.peek(); {
@@ -273,8 +273,8 @@ func (p *jsonParser) object() goja.Value {
 	return obj
 }
 
-// put adds a property to an object that has no prototype yet, so that no setter is
-// called. That is faster than defining it.
+// put adds a property to obj by assignment, which is faster than defining the property. obj must not have a prototype
+// yet, so that no inherited setter runs.
 func (vm *VM) put(obj *goja.Object, key string, v goja.Value) {
 	if hasHalf(key) {
 		vm.defineWide(obj, key, v)

@@ -3,7 +3,8 @@ package js
 // The writer copies the source text of values that a script has not accessed. The output is byte for byte the same as
 // if they had been built and serialized.
 
-// canCopy reports whether the writer's options and the prototypes leave values as they are.
+// canCopy reports whether source text can be copied to the output. That requires no replacer, no indentation, and no
+// toJSON method on Array.prototype or Object.prototype.
 func (w *jsonWriter) canCopy() bool {
 	if !w.plainProtos {
 		s := w.vm.json
@@ -13,7 +14,8 @@ func (w *jsonWriter) canCopy() bool {
 	return w.plainProtos
 }
 
-// untouched writes n if no script has accessed it and it can be copied, and reports whether it did.
+// untouched copies the source text of n to the output, and reports whether it did. It does nothing if a script has
+// accessed n or if serializing n could give different output.
 func (w *jsonWriter) untouched(n *lazyJSON) bool {
 	if w.plainProtos = false; n.filled || n.values != nil || !w.canCopy() || w.vm.inherits(n.target, "toJSON") {
 		return false
@@ -56,8 +58,8 @@ func (w *jsonWriter) lazyMembers(n *lazyJSON) {
 	w.buf = append(w.buf, '}')
 }
 
-// copyEntry writes an entry if it is still unparsed. A toJSON method or a getter may have changed n, or the prototypes,
-// since the last entry.
+// copyEntry copies the source text of entry i if the entry is still unparsed, and reports whether it did. The
+// conditions are checked for every entry, because a toJSON method or a getter may change n or the prototypes.
 func (w *jsonWriter) copyEntry(n *lazyJSON, i int) bool {
 	if i >= len(n.values) || n.values[i] != nil || !w.canCopy() {
 		return false
@@ -66,7 +68,7 @@ func (w *jsonWriter) copyEntry(n *lazyJSON, i int) bool {
 	return true
 }
 
-// reserve makes room for size bytes and what commonly follows, so that a large output is allocated once.
+// reserve makes room for size bytes plus some slack, so that a large output is allocated once.
 func (w *jsonWriter) reserve(size int) {
 	if need := len(w.buf) + size; need > cap(w.buf) {
 		w.buf = append(make([]byte, 0, max(need+256, 2*cap(w.buf))), w.buf...)
@@ -82,7 +84,8 @@ func (w *jsonWriter) copy(n *lazyJSON, pos int) {
 	w.copyValue(&p, n.span.quirks)
 }
 
-// copyValue writes the value at p's position and advances past it. The value has at most the given quirks.
+// copyValue writes the value at p's position and advances past it. quirks must include every way in which the source
+// text may differ from the output of JSON.stringify.
 func (w *jsonWriter) copyValue(p *jsonParser, quirks jsonQuirks) {
 	w.vm.checkpoint()
 	c := p.peek()

@@ -19,7 +19,7 @@ import (
 type digitTable struct {
 	byBox map[uintptr]digitEntry
 	most  int                // peak size of byBox
-	cycle weak.Pointer[*int] // is nil after a garbage collection
+	cycle weak.Pointer[*int] // becomes nil at the next garbage collection, which tells sweep to run
 }
 
 type digitEntry struct {
@@ -71,7 +71,8 @@ func (t *digitTable) sweep() {
 	t.cycle = weak.Make(new(*int))
 }
 
-// HasDigits reports whether v is a number from ParseJSON whose literal only WriteJSON reproduces.
+// HasDigits reports whether v is a number from ParseJSON that JavaScript would format differently from its original
+// literal. WriteJSON preserves such literals.
 func (vm *VM) HasDigits(v goja.Value) bool {
 	return vm.json != nil && goja.IsNumber(v) && vm.json.digits.literal(v) != ""
 }

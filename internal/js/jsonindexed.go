@@ -11,8 +11,8 @@ type jsonProperty struct {
 	value goja.Value
 }
 
-// withIndexed returns an object without a prototype that has the given properties, whose keys
-// are array indexes, and then those of rest. goja would take quadratic time to put them in that order.
+// withIndexed returns a new object without a prototype. It has the indexed properties in ascending order, followed by
+// the properties of rest. goja would take quadratic time to establish that order itself.
 func (vm *VM) withIndexed(rest *goja.Object, indexed []jsonProperty) *goja.Object {
 	slices.SortStableFunc(indexed, func(a, b jsonProperty) int { return compareIndexes(a.key, b.key) })
 	obj := vm.rt.CreateObject(nil)

@@ -23,7 +23,7 @@ type lazyJSON struct {
 	traps  goja.ProxyTrapConfig
 
 	// Set by open. An entry is an element or a member.
-	values   []goja.Value     // by entry: nil while unparsed, absent if deleted
+	values   []goja.Value     // value of each entry: nil while unparsed, the sentinel absent if deleted
 	elements []uint32         // positions of the input's elements
 	members  []jsonMember     // the input's members in property order, then added ones
 	places   map[string]int32 // index of members by key, if there are many
@@ -62,7 +62,7 @@ func (n *lazyJSON) open() {
 	}
 	n.vm.jsonWork(n.src.free, func() {
 		p := n.parserAt(n.start())
-		const spare = 4 // so that adding an entry does not copy millions
+		const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
 		if n.array {
 			n.elements = make([]uint32, 0, n.span.count)
 			for more := p.enter(']'); more; more = p.next(']') {
@@ -94,7 +94,7 @@ func (n *lazyJSON) length() int {
 	return len(n.values)
 }
 
-// element returns i if an array has that element, else -1.
+// element returns i if entry i exists, or -1 otherwise.
 func (n *lazyJSON) element(i int) int {
 	if n.open(); i < 0 || i >= len(n.values) || n.values[i] == absent {
 		return -1
@@ -102,7 +102,7 @@ func (n *lazyJSON) element(i int) int {
 	return i
 }
 
-// find returns the entry with a key, or -1.
+// find returns the index of the entry with the given key, or -1.
 func (n *lazyJSON) find(key string) int {
 	if !n.array {
 		n.open()
@@ -139,7 +139,7 @@ func (n *lazyJSON) value(i int) goja.Value {
 	return n.values[i]
 }
 
-// replace sets the value of an entry. v may be absent.
+// replace sets the value of entry i. Passing the sentinel absent deletes the entry.
 func (n *lazyJSON) replace(i int, v goja.Value) {
 	n.drop(i)
 	n.values[i] = v
@@ -161,7 +161,7 @@ func (n *lazyJSON) drop(i int) {
 	}
 }
 
-// release drops the input once most of it is no longer needed.
+// release parses the remaining entries and frees the source text once most of that text has been replaced or deleted.
 func (n *lazyJSON) release() {
 	if n.dropped > n.span.size/4*3 {
 		n.fill()

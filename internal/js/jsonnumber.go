@@ -51,7 +51,7 @@ func (p *jsonParser) numberLiteral() (literal string, plain bool) {
 	first := p.pos
 	if p.peek() == '0' {
 		p.pos++
-		plain = first == start // not -0
+		plain = first == start // JavaScript formats -0 as 0
 	} else {
 		p.digits("in numeric literal")
 		plain = p.pos-first <= exactDigits
@@ -122,7 +122,7 @@ func appendFloat(buf []byte, f float64) []byte {
 		return strconv.AppendFloat(buf, f, 'f', -1, 64)
 	}
 	buf = strconv.AppendFloat(buf, f, 'e', -1, 64)
-	if n := len(buf); buf[n-4] == 'e' && buf[n-2] == '0' { // e-07
+	if n := len(buf); buf[n-4] == 'e' && buf[n-2] == '0' { // shorten e-07 to e-7
 		buf = append(buf[:n-2], buf[n-1])
 	}
 	return buf

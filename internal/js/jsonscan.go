@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// lazySize is the minimum size, in bytes, of a lazy array or object. Each nested lazy value counts as an eighth of
-	// that, so the levels above a long list are ordinary.
+	// lazySize is the minimum size, in bytes, of a lazy array or object. A nested lazy value adds only lazySize/8 to
+	// the size of its container, so small objects that wrap a long list are parsed eagerly.
 	lazySize = 512
-	// maxFlatArray is the maximum length at which an array of primitives stays ordinary, which scripts iterate faster.
+	// maxFlatArray is the maximum length of an array of primitives that is parsed eagerly. Scripts iterate over
+	// ordinary arrays faster than over lazy ones.
 	maxFlatArray = 250_000
 	// maxCheckedKeys is the size of the largest object that the scanner checks for duplicate keys.
 	maxCheckedKeys = 128
@@ -22,22 +23,23 @@ type jsonQuirks uint8
 
 const (
 	quirkSpelling jsonQuirks = 1 << iota // white space, needless escapes, invalid UTF-8
-	quirkNumbers                         // literals that are not plain
+	quirkNumbers                         // numbers that JavaScript may format differently
 	quirkKeys                            // duplicate keys, or keys not in property order
 )
 
 // jsonScanner validates JSON without building values, and records its large arrays and objects. Its methods take a
-// start position and return the end position, which keeps it in a register. They leave rare cases and all errors to the
-// parser.
+// start position and return the end position, which keeps the position in a register. They leave rare cases and all
+// errors to the parser.
 type jsonScanner struct {
 	jsonParser
 	lazyFrom int
-	quirks   jsonQuirks // of the innermost open array or object, so far
-	deferred int        // bytes so far that belong to spans
-	keys     []string   // of the open objects, innermost last
+	quirks   jsonQuirks // quirks found so far in the innermost open array or object
+	deferred int        // bytes scanned so far that lazy values will parse later
+	keys     []string   // keys of the open objects, innermost last
 }
 
-// scanJSON returns the spans of a JSON string. It fails exactly as jsonParser does.
+// scanJSON returns the locations of the large arrays and objects in text. On invalid JSON, it fails exactly as
+// jsonParser does.
 func scanJSON(vm *VM, text string, lazyFrom int) []jsonSpan {
 	s := jsonScanner{lazyFrom: lazyFrom, keys: make([]string, 0, 32)}
 	s.vm, s.text = vm, text
@@ -110,7 +112,7 @@ func (s *jsonScanner) scanContainer(start int) (end int) {
 		return end
 	}
 	s.spans = append(s.spans, span)
-	if !span.eager { // otherwise its container becomes lazy instead
+	if !span.eager { // an eager value counts in full, so that its container becomes lazy instead
 		s.deferred = deferred + span.size - s.lazyFrom/8
 	}
 	return end

@@ -10,21 +10,21 @@ import (
 
 // jsonSpan locates a large array or object in valid JSON.
 type jsonSpan struct {
-	start  int // in the original text
+	start  int // offset in the original text
 	size   int
-	count  int // of elements or members
+	count  int // number of elements or members
 	quirks jsonQuirks
 	eager  bool // must not be lazy
 }
 
-// jsonSource is JSON input, or a part of it, with its spans. With them, finding the end
-// of any array or object takes less than lazySize steps.
+// jsonSource is JSON input, or a part of it, together with the spans of its large arrays and objects. The spans let
+// valueEnd find the end of any array or object in fewer than lazySize steps.
 type jsonSource struct {
 	text     string
-	spans    []jsonSpan // by start
+	spans    []jsonSpan // sorted by start
 	base     int        // where text starts in the original text
 	borrowed bool       // text may change once ParseJSON has returned
-	free     bool       // parsing it is exempt from the CPU limit
+	free     bool       // whether parsing text is exempt from the CPU limit
 }
 
 // spansFrom returns the index of the first span at or after a position in text.
@@ -89,7 +89,7 @@ func (s *jsonSource) valueEnd(pos int) int {
 
 type jsonMember struct {
 	key string // WTF-8; may be a slice of the input
-	pos uint32 // of the value
+	pos uint32 // offset of the value in the text
 }
 
 // members parses the object at pos, without its values, and appends its members to list.

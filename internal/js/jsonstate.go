@@ -6,14 +6,14 @@ import "github.com/dop251/goja"
 type jsonState struct {
 	objectPrototype *goja.Object
 	arrayPrototype  *goja.Object
-	recent          [128]recentValue // by a hash of the literal
+	recent          [128]recentValue // cache of parsed values, indexed by a hash of the literal
 	digits          digitTable
-	found           *lazyJSON // passes a proxy's value to lazyOf
+	found           *lazyJSON // set by the Apply trap to return its lazyJSON to lazyOf
 	reflector       *reflector
 	prepared        bool // reflector has been initialized, possibly to nil
 
-	stretch int64 // the slot's stretch to which granted applies
-	granted int64 // bytes; see grantJSON
+	stretch int64 // the slot.number for which granted was counted
+	granted int64 // bytes that grantJSON has counted
 }
 
 // recentValue is a string or a number that was parsed recently.
@@ -47,8 +47,8 @@ func shortHash(s string) uint32 {
 // time is charged to its CPU limit.
 const freeBodies = 8
 
-// grantJSON reports whether parsing or writing size bytes is exempt from the CPU limit. The
-// allowance is finite, so that a script that does so in an endless loop is stopped.
+// grantJSON reports whether parsing or writing size bytes is exempt from the CPU limit. The allowance is finite, so
+// that a script that processes JSON in an endless loop is stopped.
 func (vm *VM) grantJSON(size int) bool {
 	if size < minWork {
 		return false
@@ -61,7 +61,7 @@ func (vm *VM) grantJSON(size int) bool {
 	return s.granted/freeBodies <= max(vm.limits.Body, DefaultBody)
 }
 
-// jsonWork calls fn, through Work if free is set.
+// jsonWork calls fn. If free is true, the time that fn takes is exempt from the CPU limit.
 func (vm *VM) jsonWork(free bool, fn func()) {
 	if free {
 		vm.Work(minWork, fn)
@@ -70,7 +70,8 @@ func (vm *VM) jsonWork(free bool, fn func()) {
 	}
 }
 
-// setWorking enters or leaves the state of Work, for regions that are not a single function call.
+// setWorking turns the exemption from the CPU limit on or off. It replaces [VM.Work] where the exempt code is not a
+// single function call.
 func (vm *VM) setWorking(working bool) {
 	if vm.slot.working != working && vm.slot.entered() {
 		vm.slot.leave()

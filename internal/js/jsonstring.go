@@ -23,7 +23,8 @@ func asciiEnd(text string, i int) int {
 	for ; i+8 <= len(text); i += 8 {
 		b := text[i : i+8]
 		w := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 | uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
-		// A subtraction sets the high bit of a byte that is too small. What it borrows only affects later bytes.
+		// Each subtraction sets the high bit of any byte that underflows. The borrow can corrupt only later bytes, so
+		// the first flagged byte is correct.
 		if special := (w | (w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) & highs; special != 0 {
 			return i + bits.TrailingZeros64(special)/8
 		}
@@ -34,7 +35,8 @@ func asciiEnd(text string, i int) int {
 	return i
 }
 
-// plainEnd returns where the run of valid UTF-8 without quotes, backslashes and control characters at text[i] ends.
+// plainEnd returns the index of the first quote, backslash, control character or invalid UTF-8 byte at or after i, or
+// len(text).
 func plainEnd(text string, i int) int {
 	for {
 		if i = asciiEnd(text, i); byteAt(text, i) < utf8.RuneSelf {
@@ -50,7 +52,7 @@ func plainEnd(text string, i int) int {
 	}
 }
 
-// stringValue parses a string for a script. Short ones are often repeated, and are then shared.
+// stringValue parses a string into a JavaScript value. Short strings often repeat, so their values are cached.
 func (p *jsonParser) stringValue() goja.Value {
 	start := p.pos
 	s, inText := p.str()

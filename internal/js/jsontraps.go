@@ -25,7 +25,7 @@ func (n *lazyJSON) setTraps() {
 			n.fill()
 			return n.vm.reflector().preventExtensions.call(target).ToBoolean()
 		},
-		// goja never calls this one, as the target is not a function. It is for lazyOf.
+		// goja never calls Apply, because the target is not a function. lazyOf calls it to get n from the proxy.
 		Apply: func(*goja.Object, goja.Value, []goja.Value) goja.Value {
 			n.vm.json.found = n
 			return nil
@@ -34,7 +34,7 @@ func (n *lazyJSON) setTraps() {
 	if !n.array {
 		return
 	}
-	// These only save the conversion of the index to a string and back.
+	// The index traps are an optimization: they avoid converting the index to a string and back.
 	n.traps.GetIdx = func(target *goja.Object, i int, receiver goja.Value) goja.Value {
 		if n.element(i) >= 0 {
 			return n.value(i)
@@ -87,7 +87,7 @@ func (n *lazyJSON) assign(key string, v goja.Value) bool {
 		n.replace(i, v)
 		return true
 	}
-	if n.array && arrayIndex(key) != int64(n.length()) || n.vm.inherits(n.target, key) { // it may be a setter
+	if n.array && arrayIndex(key) != int64(n.length()) || n.vm.inherits(n.target, key) { // an inherited property may be a setter
 		return false
 	}
 	n.open()
@@ -140,8 +140,8 @@ func (f reflectFunc) call(args ...goja.Value) goja.Value {
 	return f(goja.FunctionCall{This: goja.Undefined(), Arguments: args})
 }
 
-// reflector prepares the VM for lazy values. It returns nil if the script has frozen or
-// removed built-ins that this needs; all values are ordinary then.
+// reflector prepares the VM for lazy JSON values. It returns nil if the script has frozen or removed the required
+// built-ins, in which case all JSON is parsed eagerly.
 func (vm *VM) reflector() *reflector {
 	s := vm.jsonState()
 	if s.prepared {
@@ -171,8 +171,9 @@ func (vm *VM) inherits(obj *goja.Object, key string) bool {
 
 var trapsType = reflect.TypeFor[*goja.ProxyTrapConfig]()
 
-// lazyTraps returns the traps of a lazy value, nil for other objects. Only host code can
-// make proxies whose traps are written in Go, and no other one has an Apply trap that is never called.
+// lazyTraps returns the proxy traps of obj if it is a lazy JSON value, or nil. A lazy value is recognized by a Go Apply
+// trap on a target that is not a function. Scripts cannot create Go traps, and no other host proxy has this
+// combination.
 func lazyTraps(obj *goja.Object) *goja.ProxyTrapConfig {
 	p, ok := proxyOf(obj)
 	if !ok {

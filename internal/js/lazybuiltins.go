@@ -7,8 +7,8 @@ import (
 	"github.com/dop251/goja"
 )
 
-// lazyBuiltins is inserted into the prototype chain directly above an object with limited built-ins. It holds those
-// that no script has accessed yet. It is hidden from reflection: see reveal.
+// lazyBuiltins holds the limited built-in methods of an object until a script first accesses them. It is inserted into
+// the prototype chain directly above that object, and is hidden from reflection; see reveal.
 type lazyBuiltins struct {
 	vm          *VM
 	owner, self *goja.Object
@@ -17,7 +17,7 @@ type lazyBuiltins struct {
 
 type hiddenMethod struct {
 	*builtinLimit
-	original func(goja.FunctionCall) goja.Value // nil if goja lacks it
+	original func(goja.FunctionCall) goja.Value // nil if goja does not implement the method
 	arity    int
 }
 
@@ -94,7 +94,8 @@ func (vm *VM) reveal(v, key goja.Value) {
 	}
 }
 
-// revealOne and revealAll are checks for functions that take an object and a key, or only an object.
+// revealOne calls reveal before a built-in that takes an object and a key. revealAll does the same for a built-in that
+// takes only an object.
 func (vm *VM) revealOne(_ string, call *goja.FunctionCall) {
 	vm.reveal(call.Argument(0), call.Argument(1))
 }
@@ -104,7 +105,8 @@ func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
 	vm.reveal(call.Argument(0), nil)
 }
 
-// revealOwn wraps Object.prototype.hasOwnProperty to call reveal. It is too hot for limit, which allocates.
+// revealOwn wraps Object.prototype.hasOwnProperty to call reveal. It avoids VM.limit, whose wrapper allocates, because
+// scripts call hasOwnProperty very often.
 func (vm *VM) revealOwn(proto *goja.Object) error {
 	original := native(proto.Get("hasOwnProperty"))
 	return vm.method(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {

@@ -8,12 +8,13 @@ import (
 	"github.com/dop251/goja"
 )
 
-// A call can end while its script still waits for something. The promise may be in a module variable, where the next
-// call would find it pending forever, or rejected because of another client. So a VM is reused only if all that is left
-// can still happen: timers are kept, and any other unfinished work retires the VM.
+// A call can end while its script still has a pending promise. If the promise is stored in a module variable, the next
+// call would find it pending forever, or rejected because of another client. A VM is therefore reused only if its
+// unfinished work can still complete. Timers can, so they are kept. Any other unfinished work retires the VM, which
+// means that the pool discards it.
 
 const (
-	// maxKeptTimers and maxKeptIntervals bound what ended calls may leave on a VM.
+	// maxKeptTimers and maxKeptIntervals bound the number of timers that finished calls may leave on a VM.
 	maxKeptTimers    = 1000
 	maxKeptIntervals = 16
 )
@@ -26,33 +27,37 @@ const (
 	warnTimers   = "too many timers outlived their hooks, and their VM was discarded: clear those that are no longer needed"
 )
 
-// SharedScope is the scope of a call whose timers outlive it. With any other scope, they end with the call.
+// SharedScope is implemented by scopes that let timers outlive their call. With any other scope, timers are canceled
+// when the call ends.
 type SharedScope interface {
-	// Shared returns what [VM.Scope] is for the timers and continuations of earlier calls that run during this one.
+	// Shared returns the result of [VM.Scope] while a timer or continuation of an earlier call runs during this call.
 	Shared() any
 }
 
 // betweenCalls is the scope in which overdue timers run before a VM is lent again.
 type betweenCalls struct{ vm *VM }
 
-// Shared retires the VM, because the script is about to get an error that a new VM would not have seen.
+// Shared marks the VM to be discarded. A timer has asked for a request while there is none, so the script is about to
+// get an error that would not occur on a new VM.
 func (b betweenCalls) Shared() any {
 	b.vm.retired = true
 	return nil
 }
 
-// Retire discards the VM after its current use, because its variables may hold a failure that a new VM would not have.
+// Retire makes the pool discard the VM after its current use. Call it if module variables may have cached a failure
+// that would not occur on a new VM.
 func Retire(vm *VM) { vm.retired = true }
 
 // Leftovers counts the calls that have left timers or promise reactions, which may run during a later call.
 func Leftovers(vm *VM) int { return vm.leftovers }
 
-// handOver decides what becomes of the unfinished work of a call that is ending.
+// handOver handles the unfinished work of a call that is ending: it keeps timers for later calls, or marks the VM to be
+// discarded.
 func (r *Run) handOver() {
 	vm := r.vm
 	l, timers := &vm.loop, &vm.loop.timers
 	switch {
-	case vm.share == nil: // the top level, which leaves the same on every VM
+	case vm.share == nil: // top-level code leaves the same work on every VM, so a new VM would not help
 	case vm.dead, !r.done, vm.own != nil && vm.own.Err() != nil:
 		vm.retired = true
 	case l.busy():
@@ -86,7 +91,7 @@ func (r *Run) handOver() {
 	}
 }
 
-// excessive reports whether timers cost too much to keep. maxHeld bounds the bodies that they may refer to.
+// excessive reports whether q has too many timers to keep, or may retain more than maxHeld bytes of bodies.
 func (q timerQueue) excessive(maxHeld int64) bool {
 	intervals := 0
 	for i := range q {
@@ -97,8 +102,8 @@ func (q timerQueue) excessive(maxHeld int64) bool {
 	return len(q) > maxKeptTimers || intervals > maxKeptIntervals || maxHeld < 0
 }
 
-// catchUp runs the overdue timers of an idle VM, and reports whether it is still usable. They get a call of their own,
-// so that their failure is not that of a request.
+// catchUp runs the overdue timers of an idle VM, and reports whether the VM is still usable. The timers run in a
+// separate call, so that a failing timer does not fail a request.
 func catchUp(ctx context.Context, vm *VM) bool {
 	timers := &vm.loop.timers
 	if !timers.kept.due() {

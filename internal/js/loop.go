@@ -13,16 +13,16 @@ import (
 // Resume and Wait.
 type loop struct {
 	mu    sync.Mutex
-	queue []completion  // settled, to be run
-	epoch uint64        // completions of other epochs are dropped
+	queue []completion  // completions that are ready to run
+	epoch uint64        // incremented by reset, so that late completions of an ended call are dropped
 	wake  chan struct{} // capacity 1; signals a non-empty queue; created on first use
 
 	// The rest belongs to the VM's goroutine.
-	batch    []completion // taken from queue
-	head     int          // index of the next one in batch
-	pending  int          // reserved and not run yet
-	waived   int          // those of pending that the call may end without
-	reserved bool         // whether this call has reserved any
+	batch    []completion // completions taken from queue
+	head     int          // index in batch of the next completion to run
+	pending  int          // number of completions that are reserved but have not run
+	waived   int          // number of pending completions that the call need not wait for
+	reserved bool         // whether this call has reserved a completion
 	timers   timers
 }
 
@@ -66,7 +66,8 @@ func Subscribe(vm *VM) (settle func(fn func())) {
 	return settle
 }
 
-// waivable is like [VM.Pending]. waive lets the call end without the completion, and reports whether that was still needed.
+// waivable is like [VM.Pending], but also returns waive, which lets the call end without the completion. waive returns
+// false if the completion has already run or been waived, or if the call has ended.
 func (vm *VM) waivable() (settle func(fn func()), waive func() bool) {
 	l, pending, epoch, needed := &vm.loop, vm.Pending(), vm.loop.epoch, true
 	settle = func(fn func()) {
@@ -91,8 +92,8 @@ func (vm *VM) waivable() (settle func(fn func()), waive func() bool) {
 // busy reports whether an operation has yet to complete.
 func (l *loop) busy() bool { return l.pending > l.waived }
 
-// nextTimers returns the queue whose first timer runs next. The timers of earlier calls do not disturb a call that waits
-// for an operation; any other call may be waiting for them.
+// nextTimers returns the queue that holds the next timer to run. Timers of earlier calls are skipped while the current
+// call waits for an operation. Otherwise they run, because the current call may be waiting for one of them.
 func (l *loop) nextTimers() *timerQueue {
 	t := &l.timers
 	if len(t.kept) > 0 && !l.busy() && (len(t.list) == 0 || !t.kept[0].due.After(t.list[0].due)) {
@@ -125,7 +126,7 @@ func (l *loop) next(vm *VM) bool {
 	return true
 }
 
-// ready reports whether next would find something.
+// ready reports whether a completion or timer is ready to run.
 func (l *loop) ready() bool {
 	if l.head < len(l.batch) || l.nextTimers().due() {
 		return true
@@ -202,7 +203,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	if vm.dead {
 		return nil, errors.New("js: the VM has been interrupted and cannot run any more")
 	}
-	if r.err != nil && !r.err.touched { // End would otherwise have reported it
+	if r.err != nil && !r.err.touched { // report the earlier error now, because it is cleared before End runs
 		vm.engine.failed(r.hook, r.err.Kind)
 	}
 	r.promise, r.value, r.err, r.done = p, nil, nil, false

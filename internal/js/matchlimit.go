@@ -30,10 +30,10 @@ func init() {
 	regexp2.DefaultOptimizationOptions.MaxBacktrackingStackSize = matchStack
 }
 
-// limitMatch makes a match that exceeds a limit of regexp2 stop the script. goja throws a RangeError, and a script
-// that catches it and rejects only what matches would let the request pass.
+// limitMatch wraps exec so that exceeding a regexp2 limit stops the script. goja would only throw a RangeError. A
+// script that checks requests against a deny pattern could catch that error and let the request pass.
 //
-// A match that timed out is retried unless the script used the processor for a good part of that time: the process
+// A match that timed out is retried until the script has used a quarter of matchLimit in CPU time, because the process
 // may have been stopped or starved.
 func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
@@ -65,8 +65,8 @@ func (vm *VM) stopMatch(limit string) {
 	vm.checkpoint()
 }
 
-// tryMatch calls goja's exec and returns regexp2's error, if any. goja panics with its message, as an unexported
-// string type. What a script throws is a goja.Value or an exception, and is passed on.
+// tryMatch calls goja's exec and returns regexp2's error, if any. goja reports such an error by panicking with the
+// message in an unexported string type. All other panics, including script exceptions, are propagated.
 func tryMatch(exec func(goja.FunctionCall) goja.Value, call goja.FunctionCall) (v goja.Value, err error) {
 	defer func() {
 		x := recover()

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// lint returns the warnings about the code of a module, from which alone p was compiled.
+// lint returns the warnings about the code of src. p must have been compiled from src alone.
 func (e *Engine) lint(p *Program, src Source) (warnings []string) {
-	defer func() { _ = recover() }() // a module that imports the code reports a panic of the compiler
+	defer func() { _ = recover() }() // a compiler panic is reported later, when another module imports this code
 	found := p.Lint(src, e.compilerOptions)
 	for _, r := range found.Globals {
 		warnings = append(warnings, fmt.Sprintf("%s:%d:%d: %.100s is not defined; %s", r.File, r.Line, r.Column, r.Name,
@@ -24,7 +24,8 @@ const (
 	useWorker  = "use export default { fetch(request) { … } }"
 )
 
-// globalAlternatives has advice for the globals of other runtimes. It does not decide which are missing.
+// globalAlternatives suggests replacements for the globals of other runtimes. It affects only the text of a warning,
+// not which globals are reported as missing.
 var globalAlternatives = map[string]string{
 	"caches":           "use the cache policy for responses, or the cache of dgate/storage for values",
 	"WebSocketPair":    "modules cannot accept WebSocket connections; route them to a service, which proxies them",

@@ -80,7 +80,7 @@ func (vm *VM) refuseParsing() parser.Option {
 	t := reflect.TypeFor[parser.Option]()
 	return reflect.MakeFunc(t, func([]reflect.Value) []reflect.Value {
 		if !vm.slot.entered() {
-			return nil // Go code, while no script is running
+			return nil // Go code may parse while no script is running
 		}
 		panic(vm.rt.NewTypeError("code generation from strings is not allowed: compile templates and schemas beforehand"))
 	}).Interface().(parser.Option)

@@ -23,7 +23,7 @@ func (vm *VM) scripted(file string, host goja.Value) goja.Value {
 	if !ok {
 		code, err := polyfillFiles.ReadFile("polyfill/" + file)
 		if err != nil {
-			panic(err) // it is embedded
+			panic(err) // reading an embedded file cannot fail
 		}
 		prog, _ = scriptedPrograms.LoadOrStore(file, goja.MustCompile(file, "((host) => {"+string(code)+"})", true))
 	}

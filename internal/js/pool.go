@@ -33,13 +33,13 @@ type Pool struct {
 	warned      sync.Map // the warnings that have been logged
 
 	mu       sync.Mutex
-	idle     []*VM             // least recently used first
-	count    int               // idle and borrowed
+	idle     []*VM             // VMs that are not borrowed, least recently used first
+	count    int               // number of VMs, both idle and borrowed
 	creating int               // VMs whose top level is running
-	waiting  queue             // for a returned VM, or nil for a turn to create one
-	shares   map[string]*share // by route
+	waiting  queue             // callers that wait for a returned VM or for their turn to create one
+	shares   map[string]*share // borrowed VMs, counted by route
 	trimmer  *time.Timer
-	listed   bool // in Engine.pools
+	listed   bool // whether the pool is in Engine.pools
 	closed   bool
 }
 
@@ -103,7 +103,7 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	return vm, nil
 }
 
-// create makes a VM in the caller's turn, and passes the turn on.
+// create creates a VM for a caller that is counted in p.creating. It then lets the next waiting caller create one.
 func (p *Pool) create(ctx context.Context, s *share) (*VM, error) {
 	p.engine.reserve(p)
 	vm, err := p.engine.newVM(ctx, p.prog, p.limits, p.log)
@@ -125,7 +125,8 @@ func (p *Pool) create(ctx context.Context, s *share) (*VM, error) {
 // queue holds waiting callers, oldest first.
 type queue []chan *VM
 
-// grant hands vm to the oldest caller, and reports whether there was one.
+// grant sends vm to the caller that has waited longest, and reports whether any caller was waiting. A nil vm lets the
+// caller proceed without giving it a VM.
 func (q *queue) grant(vm *VM) bool {
 	if len(*q) == 0 {
 		return false
@@ -135,7 +136,8 @@ func (q *queue) grant(vm *VM) bool {
 	return true
 }
 
-// await waits in q, and returns what was granted. p.mu is held, except during the wait.
+// await waits in q for at most limit, and returns the value passed to grant. The caller must hold p.mu, which await
+// releases while it waits.
 func (p *Pool) await(ctx context.Context, q *queue, limit time.Duration) (*VM, *Error) {
 	granted := make(chan *VM, 1)
 	*q = append(*q, granted)
@@ -154,14 +156,14 @@ func (p *Pool) await(ctx context.Context, q *queue, limit time.Duration) (*VM, *
 	}
 	p.mu.Lock()
 	i := slices.Index(*q, granted)
-	if i < 0 { // granted meanwhile
+	if i < 0 { // grant removed this caller from the queue just as the wait ended
 		return <-granted, nil
 	}
 	*q = slices.Delete(*q, i, i+1)
 	return nil, err
 }
 
-// failed counts an error of Get.
+// failed adds the module name to an error of Get, and reports the failure to Options.Failed.
 func (p *Pool) failed(e *Error) error {
 	e.Module = p.prog.entry
 	p.engine.failed("", e.Kind)

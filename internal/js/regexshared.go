@@ -15,7 +15,7 @@ import (
 type sharedRegexes struct {
 	programs sync.Map // compiled literals, by flags and source
 	count    atomic.Int32
-	warned   atomic.Bool // see warnOfPattern
+	warned   atomic.Bool // whether warnOfPattern has logged its warning
 }
 
 // maxShared bounds the cache, which would keep growing if the patterns differed from VM to VM.
@@ -43,7 +43,7 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 
 // shareRegex makes the RegExp constructor copy an expression that the program has already compiled.
 func (vm *VM) shareRegex(call *goja.ConstructorCall, source, flags string) {
-	if vm.hooks != nil || call.NewTarget != nil && call.NewTarget != vm.regex { // after the top level, or for a subclass
+	if vm.hooks != nil || call.NewTarget != nil && call.NewTarget != vm.regex { // share only at the top level, and not for subclasses
 		return
 	}
 	if p := vm.prog.regexes.literal(source, flags); p != nil {

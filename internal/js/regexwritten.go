@@ -32,7 +32,7 @@ const maxMatchers = 100
 func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 	pattern, flags := call.Argument(0), call.Argument(1)
 	var w regex.Written
-	source := "" // that goja would use
+	source := "" // the pattern that goja would compile without translation
 	if obj, ok := pattern.(*goja.Object); ok {
 		if !isRegExp(obj) || goja.IsUndefined(flags) {
 			return
@@ -58,8 +58,8 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 	vm.shareRegex(call, translated, flagsLeft)
 }
 
-// warnOfPattern logs the first pattern of a program that is built at run time and has a warning. It may contain a
-// secret, so only its position is logged.
+// warnOfPattern logs the warning, if any, for a pattern that was built at run time. It logs at most once per program.
+// The pattern may contain a secret, so the log shows its position instead of its text.
 func (vm *VM) warnOfPattern(w regex.Written) {
 	if vm.prog.regexes.warned.Load() || vm.prog.firstRun {
 		return
@@ -140,7 +140,7 @@ func (vm *VM) showWritten() {
 	getter("unicodeSets", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Has('v')) })
 }
 
-// matcherOf returns nil unless re is a regular expression that was translated.
+// matcherOf returns the extra matchers for re, or nil if re is not a translated regular expression.
 func (vm *VM) matcherOf(re goja.Value) *regexMatcher {
 	obj, ok := re.(*goja.Object)
 	if vm.written == nil || !ok || !isRegExp(obj) {
@@ -185,7 +185,7 @@ func newRegexMatcher(source string) *regexMatcher {
 	m := &regexMatcher{unicode: w.Has('u') || w.Has('v'), linear: regex.Linear(w)}
 	if w.Has('d') {
 		_, flags, _ := regex.Translate(w)
-		m.Matcher, _ = regex.NewMatcher(source, flags) // goja has compiled it
+		m.Matcher, _ = regex.NewMatcher(source, flags) // goja has already compiled this pattern, so it is valid
 	}
 	return m
 }

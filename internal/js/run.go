@@ -13,9 +13,9 @@ import (
 type Run struct {
 	vm      *VM
 	hook    string
-	waited  bool // since the last stretch
+	waited  bool // whether the call has blocked since the script last ran
 	done    bool
-	promise *goja.Promise // what the hook returned, while that is pending
+	promise *goja.Promise // the promise that the hook returned, if any
 	value   goja.Value
 	err     *Error
 }
@@ -82,7 +82,7 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 	return r
 }
 
-// first calls fn, and runs what is ready afterwards. The slot is entered.
+// first calls fn, and then runs any completions and timers that are ready. The caller must have called slot.enter.
 func (r *Run) first(fn goja.Callable, args []goja.Value) {
 	defer r.catch()
 	v, err := fn(goja.Undefined(), args...)
@@ -95,7 +95,7 @@ func (r *Run) first(fn goja.Callable, args []goja.Value) {
 	}
 }
 
-// again runs what has become ready. The slot is entered.
+// again runs the completions and timers that have become ready. The caller must have called slot.enter or slot.resume.
 func (r *Run) again() {
 	defer r.catch()
 	r.turn()
@@ -118,11 +118,12 @@ func (vm *VM) invoke(fn goja.Callable, args []goja.Value) (v goja.Value, err err
 	return fn(goja.Undefined(), args...)
 }
 
-// leave ends a stretch, and fails the run if an interrupt arrived after the last JavaScript had returned.
+// leave tells the watchdog that the script has stopped running. It fails the run if an interrupt arrived after the last
+// JavaScript had returned.
 func (r *Run) leave() {
 	vm := r.vm
 	fired := vm.slot.leave()
-	if fired == 0 && !r.done { // otherwise its memory is about to be freed
+	if fired == 0 && !r.done { // a finished call needs no heap check: its memory is about to be freed
 		fired = vm.slot.measure()
 	}
 	if fired != 0 && !vm.dead {
@@ -167,8 +168,7 @@ func (r *Run) settle() {
 	}
 }
 
-// turn runs what is ready until the run is done or has to wait. The slot is
-// entered.
+// turn runs the event loop until the run is done or has to wait. The slot must be marked as running.
 func (r *Run) turn() {
 	vm := r.vm
 	for !r.done {

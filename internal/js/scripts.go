@@ -11,13 +11,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
 )
 
-// keepUnused is how long compiled code is kept if no route runs it: long enough for the apply that follows a plan.
+// keepUnused is how long compiled code stays cached while no route uses it. It is long enough that applying a
+// configuration can reuse the code compiled while planning it.
 const keepUnused = 2 * time.Minute
 
-// recent finds values by content hash while something uses them. It also keeps the last maxPrograms alive for
-// keepUnused.
+// recent is a cache of weak references, keyed by content hash: a value stays cached while it is referenced elsewhere.
+// In addition, the newest maxPrograms values are kept alive for the duration keepUnused.
 type recent[T any] struct {
-	index *sync.Map // of weak.Pointer[T]; allocated separately, so that cleanups do not keep the ring alive
+	index *sync.Map // holds weak.Pointer[T] values; allocated separately so that cleanups do not retain ring
 	ring  [maxPrograms]atomic.Pointer[T]
 	next  atomic.Uint64
 }
@@ -44,8 +45,8 @@ func (r *recent[T]) put(key [32]byte, v *T) {
 	})
 }
 
-// script compiles sources, unless that has been done. A module that imports no other is compiled once, whichever
-// modules are listed with it.
+// script compiles sources, or returns the cached result. If the entry imports only host modules, it is cached by its
+// own content alone, so it is compiled once regardless of the other sources.
 func (e *Engine) script(sources []Source, stubs bool) (*compiler.Script, error) {
 	const (
 		closed = iota

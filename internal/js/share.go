@@ -22,8 +22,9 @@ func (p *Pool) shareOf(route string) *share {
 	return s
 }
 
-// lend reserves a VM for s if the limits allow. A route may borrow only as many as remain for all others, so that
-// several overloaded routes still leave some free. Its first VM is never denied. p.mu is held.
+// lend reserves a VM for a route, and reports whether the limits allowed it. The route must hold fewer VMs than the
+// engine has left, so that several overloaded routes still leave some VMs free. A route's first VM is never denied.
+// p.mu must be held.
 func (p *Pool) lend(s *share) bool {
 	left := p.engine.vmMax.Load() - p.engine.lent.Load()
 	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= left) {
@@ -43,7 +44,8 @@ func (p *Pool) takeBack(s *share) {
 	}
 }
 
-// reserve counts a VM that p is about to create. At the engine's limit, idle VMs of other pools make room.
+// reserve counts a VM that p is about to create. If that exceeds the engine's limit, it discards idle VMs from any
+// pool.
 func (e *Engine) reserve(p *Pool) {
 	p.mu.Lock()
 	e.poolsMu.Lock()
@@ -85,7 +87,7 @@ func (e *Engine) Idle() (idle int) {
 	e.poolsMu.Lock()
 	pools := slices.Clone(e.pools)
 	e.poolsMu.Unlock()
-	for _, p := range pools { // Pool.mu is ordered before poolsMu
+	for _, p := range pools { // poolsMu is released first, because the lock order is Pool.mu, then poolsMu
 		_, n := p.Stats()
 		idle += n
 	}

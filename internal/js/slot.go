@@ -22,16 +22,16 @@ type slot struct {
 	fired Kind       // reason for the interrupt, or 0
 
 	// Set by the VM's goroutine while stretch is 0.
-	number  int64           // of the last stretch
-	ctx     context.Context // of the call; may be nil
-	cpu     time.Duration   // limit of one stretch
+	number  int64           // sequence number of the latest stretch
+	ctx     context.Context // context of the call; may be nil
+	cpu     time.Duration   // CPU limit of one stretch
 	timeout time.Duration   // limit of the call, in wall time
-	heap    uint64          // limit of growth, in bytes
-	working bool            // in Go work that is exempt from the CPU limit
+	heap    uint64          // limit on heap growth, in bytes
+	working bool            // whether Go work that is exempt from the CPU limit is running
 	seen    sighting
 
 	buffered atomic.Int64 // bytes of bodies that the call has read; see allowance.go
-	chunks   atomic.Int64 // of streams, in this stretch
+	chunks   atomic.Int64 // number of stream chunks processed in this stretch
 	streamed int          // bytes that the streams of the call have received
 	growth   growth
 	measured bool // the heap was read when this stretch began
@@ -39,7 +39,7 @@ type slot struct {
 
 // sighting is the watchdog's record of a call, from the first tick that found the call running.
 type sighting struct {
-	at    time.Duration // of that tick; 0: none yet
+	at    time.Duration // time of the first tick that saw the call, or 0 if none has
 	last  int64         // the stretch seen most recently
 	spent time.Duration // CPU time charged to that stretch
 }
@@ -52,11 +52,11 @@ func (s *slot) begin(ctx context.Context) {
 	s.streamed = 0
 }
 
-// enter marks the start of a stretch of script. Ticks miss most short stretches, so while the heap is larger than
-// when the call began, the stretch reads it at both ends.
+// enter marks the start of a stretch. The watchdog's ticks miss most short stretches. So if the heap has grown since
+// the call began, its size is read here and again in measure.
 func (s *slot) enter() {
 	s.number++
-	if s.chunks.Load() != 0 && s.fired == 0 { // the error message needs them
+	if s.chunks.Load() != 0 && s.fired == 0 { // after an interrupt, keep the count for the error message
 		s.chunks.Store(0)
 	}
 	s.dog.wake()
@@ -66,7 +66,8 @@ func (s *slot) enter() {
 	s.resume()
 }
 
-// measure follows leave for a script that is about to wait. It interrupts one that has used too much memory.
+// measure interrupts the script if it has used too much memory. It is called after leave, when the script is about to
+// wait.
 func (s *slot) measure() (fired Kind) {
 	if !s.measured {
 		return 0
@@ -135,8 +136,9 @@ func (s *slot) work(fn func()) {
 	fn()
 }
 
-// inspect charges share to the given stretch if it was already running at the last tick, and interrupts the script if
-// it has exceeded a limit. suspects is the number of goroutines that may have grown the heap since that tick.
+// inspect interrupts the script if it has exceeded a limit. If the stretch was already running at the previous tick,
+// inspect first adds share to its CPU time. suspects is the number of goroutines that may have grown the heap since the
+// previous tick.
 func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspects int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,7 +152,7 @@ func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspec
 	if seen.last != stretch && !s.measured {
 		suspects = 0 // the growth may be older than the stretch
 	}
-	if s.fired == 0 { // afterwards, the VM reads it for the error message
+	if s.fired == 0 { // after an interrupt, the VM reads s.growth for the error message
 		s.growth.observe(heap, suspects)
 	}
 	switch {

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 )
 
-// replay returns the run of the current call in an engine for rehearsals. It is nil at the top level of a module,
-// which runs in only some replays of a request.
+// replay returns the rehearsal run that the current call belongs to, or nil. It returns nil for the top-level code of a
+// module, because that code runs in only some replays of a request.
 func (vm *VM) replay() *rehearsal.Run {
 	if !vm.engine.replays || !vm.active || vm.scope == nil {
 		return nil
@@ -19,10 +19,12 @@ func (vm *VM) replay() *rehearsal.Run {
 	return rehearsal.Of(vm.ctx)
 }
 
-// Replaying reports whether the clock and the random numbers of the call are those of a rehearsal's replay.
+// Replaying reports whether the call is replayed by a rehearsal, and so has a fixed clock and repeatable random
+// numbers.
 func (vm *VM) Replaying() bool { return vm.replay() != nil }
 
-// Now returns the time for scripts. In a replay, it stays at the beginning of the live request.
+// Now returns the current time as scripts see it. During a replay, the time is fixed at the start of the original
+// request.
 func (vm *VM) Now() time.Time {
 	if run := vm.replay(); run != nil {
 		return run.Start.Time
@@ -39,7 +41,7 @@ func (vm *VM) Random(purpose string) io.Reader {
 	return rand.Reader
 }
 
-// setSources connects Date and Math.random.
+// setSources sets the clock for Date and, in an engine for rehearsals, the source for Math.random.
 func (vm *VM) setSources() {
 	if !vm.engine.replays {
 		vm.rt.SetTimeSource(clock.Now)

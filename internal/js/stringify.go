@@ -29,7 +29,7 @@ type jsonWriter struct {
 	vm       *VM
 	buf      []byte
 	open     []*goja.Object        // objects being written, outermost first, up to shallowJSON
-	deep     map[*goja.Object]bool // those nested deeper
+	deep     map[*goja.Object]bool // objects being written that are nested deeper than shallowJSON
 	literals bool                  // whether parsed numbers are written as they were read
 	replacer goja.Callable         // may be nil
 	selected bool                  // whether to write only the properties in keys
@@ -38,8 +38,8 @@ type jsonWriter struct {
 	indent   string
 
 	granted     int          // bytes of output already passed to grantJSON
-	plainProtos bool         // canCopy was true, and no script can have run since
-	members     []jsonMember // of the objects that copyObject is writing, innermost last
+	plainProtos bool         // caches a true result of canCopy; cleared whenever a script may have run
+	members     []jsonMember // members of the objects that copyObject is writing, innermost last
 }
 
 // shallowJSON is the depth up to which cycles are detected by a linear search.

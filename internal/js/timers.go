@@ -14,24 +14,24 @@ import (
 type timer struct {
 	id    int64
 	due   time.Time
-	every time.Duration // 0: once
+	every time.Duration // repeat interval, or 0 for a timer that fires once
 	fn    goja.Callable
 	args  []goja.Value
 
 	context goja.Value // see [VM.AsyncContext]
-	local   bool       // it ends with its call
-	foreign bool       // it belongs to an earlier call
-	holds   int64      // bytes of bodies that its call has read, which fn may keep in memory
+	local   bool       // whether the timer is canceled when its call ends
+	foreign bool       // whether the timer belongs to an earlier call
+	holds   int64      // bytes of bodies read by the timer's call, which fn may keep in memory
 }
 
 // timerQueue is ordered by due time, and then by ID. Scripts have few timers, so a sorted slice is enough.
 type timerQueue []timer
 
-// timers are those of a VM.
+// timers holds the pending timers of a VM.
 type timers struct {
 	list    timerQueue // set during the running call
 	kept    timerQueue // left by earlier calls
-	resumed bool       // one of kept has run during this call
+	resumed bool       // whether a timer of an earlier call has run during this call
 	last    int64
 	clock   *time.Timer // shared by all timers; created on first use
 }

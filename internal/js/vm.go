@@ -22,11 +22,11 @@ type VM struct {
 	slot   slot
 	loop   loop
 	run    Run
-	member uint32 // by bit: found under one of Options.Members
+	member uint32 // bit i is set if hook i was found under a name from Options.Members
 
-	ctx     context.Context // of the caller
+	ctx     context.Context // the context passed to Start
 	scope   any
-	call    uint64 // counts the calls
+	call    uint64 // sequence number of the latest call
 	active  bool   // a call has begun and not ended
 	foreign bool   // whether a continuation of an earlier call is running
 	token   *callToken
@@ -36,42 +36,42 @@ type VM struct {
 
 	own       context.Context // derived from ctx on demand, with the time limit
 	cancel    context.CancelCauseFunc
-	deadline  *time.Timer // cancels own
-	streaming bool        // the call has sent a part of a response since its stretch began
+	deadline  *time.Timer // cancels the context in own when the call times out
+	streaming bool        // whether the script has sent part of a response since its CPU limit restarted
 	bodies    *Bodies     // nil until the call buffers a body that may be large
-	turn      *time.Timer // ends the call's turn to process a large body; nil without one
-	share     *share      // of the route that has borrowed the VM
+	turn      *time.Timer // expires the call's permit from Engine.turns; nil if it holds no permit
+	share     *share      // VM count of the route that has borrowed this VM
 
-	nested    int  // calls that limitDepth counts
+	nested    int  // nesting depth of the built-ins that limitDepth wraps
 	jsonDepth int  // nesting depth of the current stringify or revive
 	typed     bool // capTypedArrays has run
 	uses      int
 	idleSince time.Time
 	exceeded  string      // the match limit that caused the interrupt
-	halt      atomic.Bool // it was interrupted
+	halt      atomic.Bool // whether the script was interrupted; read by checkpoint
 	data      []byte      // set by a program's first run; see Program.Data
 	abandoned bool        // the top level has left timers or work behind
 	dead      bool        // interrupted, overflowed or panicked: must not run again
 	retired   bool        // a call has left work unfinished: must not be lent again
-	warning   string      // about unfinished work, for the pool to log
+	warning   string      // a warning about unfinished work, which the pool logs
 }
 
 // scriptMemory has the fields of a VM that refer to the runtime, and so to everything that its script has allocated.
 type scriptMemory struct {
 	rt           *goja.Runtime
-	hooks        []goja.Callable // by bit; nil where the entry has none
+	hooks        []goja.Callable // indexed like Options.Hooks; nil for hooks that the module lacks
 	values       map[any]any
 	original     *goja.Object      // goja's own global object
 	regex        *goja.Object      // RegExp, once regular expressions are used
 	written      *writtenRegex     // nil until a regular expression is translated
 	lazyBuiltins []*lazyBuiltins   // one per object with limited built-ins
-	held         []*weakRef        // whose targets the running call has seen
+	held         []*weakRef        // WeakRefs whose targets must stay alive until the call ends
 	joining      []*goja.Object    // arrays that are being joined
 	interned     map[string]string // keys of JSON objects
 	json         *jsonState        // nil until JSON is parsed or written
-	causes       []cause           // Go errors that this call has seen as objects
-	rejected     []*goja.Promise   // rejected without a handler, in this call
-	context      *asyncContext     // nil until a script sets one
+	causes       []cause           // Go errors that this call has converted to JavaScript errors
+	rejected     []*goja.Promise   // promises of this call that were rejected without a handler
+	context      *asyncContext     // nil until SetAsyncContext sets a value
 	args         [4]goja.Value
 }
 
@@ -133,8 +133,9 @@ func (vm *VM) ContextValue(key any) any {
 	return vm.ctx.Value(key)
 }
 
-// Progress restarts the time limit of a call that has sent a part of its response. The CPU limit restarts when the
-// script next yields, or at once if it already has, as the source of a stream does after each chunk.
+// Progress restarts the timeout of a call that has sent part of its response. It also restarts the CPU limit:
+// immediately if yielded is true, and otherwise when the script next yields to the event loop. For example, the source
+// of a stream has yielded after each chunk.
 func (vm *VM) Progress(yielded bool) {
 	if vm.deadline != nil {
 		vm.deadline.Reset(vm.limits.Timeout)

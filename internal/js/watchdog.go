@@ -10,7 +10,7 @@ import (
 const (
 	// tick is the interval at which the watchdog inspects running scripts.
 	tick = 5 * time.Millisecond
-	// linger is how long it keeps ticking after the last script has stopped.
+	// linger is how long the watchdog keeps ticking after the last script has stopped.
 	linger = time.Second
 )
 
@@ -22,19 +22,19 @@ const (
 type watchdog struct {
 	spare   uint64       // see spareHeap
 	ticks   atomic.Int64 // counts the ticks
-	running atomic.Bool  // whether it ticks
+	running atomic.Bool  // whether the watchdog is ticking
 	queued  atomic.Bool  // whether queue has been called and not returned
 
 	// The last tick's readings, for scripts that begin or resume.
 	objects, baseline atomic.Uint64
-	parallel          atomic.Int64 // scripts that had a processor
+	parallel          atomic.Int64 // number of running scripts, capped at the number of processors
 
 	mu    sync.Mutex
 	slots []*slot
 	timer *time.Timer
 	idle  time.Duration // time since a script was last seen
-	last  clocks        // of the last tick
-	left  time.Duration // remainder of a script's slice in this scheduler round
+	last  clocks        // clock readings at the last tick
+	left  time.Duration // remainder of a script's time slice in this scheduler round
 	heap  heapReader
 }
 
@@ -74,7 +74,7 @@ func (w *watchdog) start() {
 	}
 	w.idle, w.last = 0, w.readClocks()
 	w.readHeap()
-	w.running.Store(true) // set last: a goroutine that sees it uses the heap reading
+	w.running.Store(true) // set last, because other goroutines then rely on the heap reading
 	if w.timer == nil {
 		w.timer = time.AfterFunc(tick, w.tick)
 	} else {
@@ -124,7 +124,8 @@ func (w *watchdog) look(now clocks, heap heapSize) bool {
 	share := w.share(now, running)
 	w.ticks.Add(1)
 	w.parallel.Store(int64(min(running, now.processors)))
-	// Runnable goroutines also allocate when they are scheduled. Running ones may belong to the garbage collector.
+	// Heap growth is also attributed to goroutines that wait for a processor, because they allocate when scheduled.
+	// Other running goroutines are not counted, because they may belong to the garbage collector.
 	suspects := max(running, now.wanted-now.processors+1)
 	for _, s := range w.slots {
 		if stretch := s.stretch.Load(); stretch > 0 {
@@ -134,7 +135,8 @@ func (w *watchdog) look(now clocks, heap heapSize) bool {
 	return running > 0
 }
 
-// stop ends the ticking, unless a script has entered meanwhile. w.mu is held.
+// stop stops the ticks unless a script has started running in the meantime, and reports whether it did. w.mu must be
+// held.
 func (w *watchdog) stop() bool {
 	w.running.Store(false)
 	for _, s := range w.slots {

@@ -6,7 +6,7 @@ import (
 	"github.com/dop251/goja"
 )
 
-// weakRef is a WeakRef. It has no properties.
+// weakRef is the Go state of a JavaScript WeakRef. It implements goja.DynamicObject with no properties.
 type weakRef struct {
 	target weak.Pointer[goja.Object]
 	held   *goja.Object // keeps the target alive until the call ends, as ECMA-262 requires

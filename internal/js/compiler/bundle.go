@@ -14,9 +14,9 @@ import (
 
 // The esbuild namespaces of modules.
 const (
-	nsUser    = "module"  // sources
-	nsHost    = "host"    // host modules, imported
-	nsHostCJS = "require" // host modules, required
+	nsUser    = "module"  // user modules
+	nsHost    = "host"    // host modules loaded with import
+	nsHostCJS = "require" // host modules loaded with require
 	nsStub    = "stub"    // stubs for unresolved imports
 	nsAbsent  = "absent"  // optional modules that do not exist
 )
@@ -32,7 +32,7 @@ type bundler struct {
 	entry  Source
 	async  bool // a module uses top-level await
 	whole  bool // keep all exports of the entry module
-	absent bool // esbuild found that the code handles the failure of all imports in unresolved
+	absent bool // whether unresolved imports become modules that throw; see notFound
 	tsx    bool // parse TypeScript with JSX, which rules out <T>x casts
 
 	// esbuild resolves and loads modules concurrently.
@@ -153,9 +153,9 @@ func (b *bundler) entryCode() string {
 	return s.String()
 }
 
-// declared returns code to append to the entry module so that declarations can count as hooks. It has no imports or
-// exports, so it does not change the module's format. It mentions only names that occur in the source, because esbuild
-// would rename the others.
+// declared returns code to append to the entry module. The code passes unexported declarations to the runtime, so that
+// they can be hooks. It has no imports or exports, so it does not change the module's format. It mentions only hook
+// names that occur in the source, because esbuild would rename the others.
 func (b *bundler) declared(entry *loaded) string {
 	text := string(entry.script)
 	var s strings.Builder

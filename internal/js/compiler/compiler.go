@@ -59,9 +59,10 @@ type Script struct {
 	ESModule bool
 	// Unexported describes the variables with the names of hooks.
 	Unexported map[string]Unexported
-	// Helpers are the names of hooks that a class or an object uses for members that it calls itself.
+	// Helpers describes the members that are named like a hook but are called by their own class or object.
 	Helpers map[string]Helper
-	// Findings cover the code that can run; see also [Script.Lint].
+	// Findings are the lint results for the code that remains after tree shaking. [Script.Lint] covers the whole
+	// source.
 	Findings Findings
 
 	tsx     bool

@@ -12,7 +12,8 @@ import (
 // concatParam names the second parameter of the bundle's outermost function, which checks a result and returns it.
 const concatParam = runtimeParam + "concat"
 
-// shortLiteral is the length up to which a string is no larger than its rope node, which the heap limit does count.
+// shortLiteral is the maximum length of a string literal that can be appended without a check. Such a string is no
+// larger than its rope node, and the heap limit already counts the nodes.
 const shortLiteral = 64
 
 // guardConcatenation passes the results of + and += through concatParam, and reports whether there are any.
@@ -28,7 +29,7 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 	walk(program, func(node any) {
 		switch node := node.(type) {
 		case *ast.BinaryExpression:
-			if !isLogical(node.Operator) { // an operand of + counts in the outermost sum
+			if !isLogical(node.Operator) { // in nested sums, only the outermost result is checked
 				consumed(node.Left, node.Right)
 			}
 		case *ast.BracketExpression:

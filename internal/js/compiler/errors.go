@@ -81,8 +81,8 @@ func (b *bundler) errors(msgs []api.Message) error {
 	return errors.Join(errs...)
 }
 
-// clamp returns a 1-based position inside the source. esbuild reports an unexpected end of file in the code
-// that was appended to it.
+// clamp returns the 1-based position of l, limited to the end of the module's source. This is needed because esbuild
+// reports an unexpected end of file inside the code that loadUser appends.
 func (b *bundler) clamp(name string, l *api.Location) (line, column int) {
 	lines := strings.Split(string(b.byName[name].Code), "\n")
 	if l.Line > len(lines) {

@@ -21,10 +21,10 @@ type globals struct {
 	*tree
 	exists func(string) bool
 
-	known map[string]bool // declared or assigned
+	known map[string]bool // names that the bundle declares or assigns
 	uses  []mention
 	tests []mention // typeof x, "x" in globalThis and globalThis.x
-	// conditions have the tests of all branches, each with the end of the code that depends on it.
+	// conditions lists the test expression of each branch, and where the code controlled by that test ends.
 	conditions []condition
 }
 
@@ -125,7 +125,7 @@ func (g *globals) declare(target ast.Node) {
 	eachBound(target, func(id *ast.Identifier) { g.known[id.Name.String()] = true })
 }
 
-// declareKeys records a string, or the keys of an object literal.
+// declareKeys marks names as defined globals: the value of a string literal, or the keys of an object literal.
 func (g *globals) declareKeys(e ast.Expression) {
 	switch e := e.(type) {
 	case *ast.StringLiteral:
@@ -139,7 +139,7 @@ func (g *globals) declareKeys(e ast.Expression) {
 	}
 }
 
-// locate returns the source position of a mention, if that is of a missing global and outside packages.
+// locate returns the source position of m. It returns false if the global exists or m is in a third-party package.
 func (g *globals) locate(m mention) (Reference, bool) {
 	if g.known[m.name] || g.exists(m.name) {
 		return Reference{}, false
@@ -148,8 +148,9 @@ func (g *globals) locate(m mention) (Reference, bool) {
 	return Reference{strings.Clone(m.name), p.Filename, p.Line, p.Column}, g.files[p.Filename] != ""
 }
 
-// unguarded returns the first use of each missing global that no test covers. A test covers its global in the whole
-// file, because its result may be kept in a variable, and all others in the code that depends on it.
+// unguarded returns the first use of each missing global that is not guarded by a feature test, such as typeof x. A
+// test for x guards x in the whole file, because the result may be stored in a variable. It also guards every other
+// global in the code that is conditional on the test.
 func (g *globals) unguarded(limit int) (found []Reference) {
 	tested := map[Reference]bool{}
 	var tests []file.Idx
@@ -160,7 +161,7 @@ func (g *globals) unguarded(limit int) (found []Reference) {
 		}
 	}
 	slices.Sort(tests)
-	guardedUntil := make([]file.Idx, len(tests)) // by the test with that index, or an earlier one
+	guardedUntil := make([]file.Idx, len(tests)) // element i is the end of the code guarded by tests[:i+1]
 	for _, b := range g.conditions {
 		if len(tests) == 0 {
 			break

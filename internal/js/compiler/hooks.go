@@ -12,23 +12,23 @@ import (
 	"github.com/dop251/goja/unistring"
 )
 
-// Unexported describes a variable that has the name of a hook, and that the entry module sees without exporting it.
+// Unexported describes a variable that is named like a hook and is visible in the entry module, but is not exported.
 type Unexported struct {
-	// Position is that of its declaration, if the author can edit that.
+	// Position is where the variable is declared. It is empty for a declaration in a third-party package.
 	Position string
-	// Foreign is true unless the entry's own file declares it.
+	// Foreign is true if the variable is declared outside the entry module's own file.
 	Foreign bool
-	// Used is true if other code calls it or passes it on.
+	// Used is true if other code calls the variable or passes its value on.
 	Used bool
-	// Bundled is true if it is among the exports all the same, because package npm had to keep it.
+	// Bundled is true if package npm added an export for the variable, to protect it from tree shaking.
 	Bundled bool
 }
 
-// Helper describes a member that has the name of a hook, and that its own class or object calls.
+// Helper describes a member that is named like a hook but is called by its own class or object.
 type Helper struct {
-	// Position is that of the class or object, if the author can edit that.
+	// Position is where the class or object is defined. It is empty for a definition in a third-party package.
 	Position string
-	// InLiteral is true if some object literal has such a member too, and does not call it.
+	// InLiteral is true if an object literal also defines a member of this name without calling it.
 	InLiteral bool
 }
 
@@ -39,8 +39,8 @@ func spanOf(n ast.Node) span { return span{n.Idx0(), n.Idx1()} }
 
 func (s span) has(at file.Idx) bool { return s.from <= at && at < s.to }
 
-// hookFinder finds out where the names of hooks come from. It needs no scopes, because esbuild renames each local
-// that shadows another variable; it appends a number then.
+// hookFinder finds the definitions and uses of hook names in a bundle. It does not track scopes, because esbuild
+// appends a number to the name of each local variable that shadows another variable.
 type hookFinder struct {
 	*tree
 	hooks []string
@@ -50,19 +50,20 @@ type hookFinder struct {
 	generated          span                      // code that the author has not written
 	ignored            map[ast.Expression]bool   // operands whose value is neither called nor passed on
 
-	definitions map[string][]span // of variables, including globals
+	definitions map[string][]span // where each variable or global is defined
 	uses        map[string][]file.Idx
 	imports     map[string][]file.Idx // x.name, which is how esbuild reads an import from a CommonJS module
 
-	classes   []span                    // that enclose the current node
+	classes   []span                    // the classes that enclose the current node
 	owners    map[string][]span         // the classes and objects that define a member
 	literals  map[span]bool             // the owners that are object literals
-	selfReads map[string][]file.Idx     // this.name
+	selfReads map[string][]file.Idx     // positions of this.name expressions, by name
 	assigned  map[unistring.String]span // the latest assignment to a member
 	objects   map[unistring.String]span // the object literal that a variable holds
 }
 
-// findHooks sets the fields that tell the author's hooks from other functions with their names.
+// findHooks sets p.ESModule, p.Unexported and p.Helpers. The runtime uses them to distinguish hooks from unrelated
+// functions with the same names.
 func (p *Script) findHooks(t *tree, hooks []string) {
 	f := &hookFinder{
 		tree: t, hooks: hooks, ignored: map[ast.Expression]bool{}, definitions: map[string][]span{},
@@ -209,7 +210,7 @@ func (f *hookFinder) assignment(n *ast.AssignExpression) {
 	switch {
 	case isNamed(object, runtimeParam) && name == "exported":
 		f.generated, f.exported = spanOf(n), members(n.Right)
-	case isNamed(object, runtimeParam) && name == "declared": // appended to the entry, so it maps to the end of that
+	case isNamed(object, runtimeParam) && name == "declared": // this code is appended to the entry, so it maps to the entry's file
 		f.generated, f.declared, f.own = spanOf(n), members(n.Right), f.position(n.Idx0()).Filename
 	case !f.relevant(name):
 	case isGlobalObject(object):
@@ -249,7 +250,8 @@ func (f *hookFinder) setGlobal(name unistring.String, value ast.Expression, whol
 	f.record(f.definitions, name, whole)
 }
 
-// unexported describes the variable that the bundle offers under the name of a hook.
+// unexported describes the unexported variable that the bundle passes to the runtime as the named hook. ok is false if
+// there is no such variable.
 func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 	var value ast.Expression
 	if test, ok := f.declared[name].(*ast.ConditionalExpression); ok {
@@ -293,8 +295,8 @@ func (f *hookFinder) isOwn(at file.Idx) bool {
 	return !strings.Contains(name, packagesDir) && (f.original.file == "" || path.Base(name) == path.Base(f.original.file))
 }
 
-// helper reports whether a class or an object calls its own member with the name of a hook, unless the author also
-// defines that member in another class or by assignment.
+// helper reports whether a class or object calls its own member of the given name. It reports false if the author's
+// code also defines that member in another class or by assignment.
 func (f *hookFinder) helper(name string) (h Helper, ok bool) {
 	reads := slices.Sorted(slices.Values(f.selfReads[name]))
 	for _, owner := range f.owners[name] {

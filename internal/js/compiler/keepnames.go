@@ -76,7 +76,7 @@ func keepNames(program *ast.Program, code string) {
 		}
 		unused = unused && !nameHelper.called
 	}
-	if unused && defProp != nil && strings.Count(code, "__defProp") == 2 { // there and in __name
+	if unused && defProp != nil && strings.Count(code, "__defProp") == 2 { // __defProp occurs only in its declaration and in __name
 		defProp.Initializer = nil
 	}
 }
@@ -114,7 +114,7 @@ func (n nameHelpers) unwrap(e ast.Expression) ast.Expression {
 	return e
 }
 
-// dropInferred removes a __name call that sets the name which e gets by name inference anyway.
+// dropInferred removes the __name call from e if JavaScript's name inference gives the function or class the same name.
 func (n nameHelpers) dropInferred(e ast.Expression, name unistring.String) ast.Expression {
 	if f, called, ok := n.call(e); ok && called == name && isAnonymous(f) {
 		return f
@@ -144,8 +144,8 @@ func (n nameHelpers) class(class *ast.ClassLiteral, name unistring.String) {
 	}
 }
 
-// inline replaces a __name call with a cheaper expression: the function itself if it has that name, or an
-// object literal whose property names it.
+// inline replaces a __name call with a cheaper expression. A function that already has the name is used directly. An
+// anonymous function f becomes {name: f}["name"], which names f by inference.
 func (n nameHelpers) inline(e ast.Expression) ast.Expression {
 	f, name, ok := n.call(e)
 	switch {

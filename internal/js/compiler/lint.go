@@ -11,7 +11,7 @@ import (
 // MaxFindings bounds the findings of each kind in one module.
 const MaxFindings = 10
 
-// Findings are probable bugs in code that compiles. Packages have none.
+// Findings are probable bugs in code that compiles. Third-party packages are not checked.
 type Findings struct {
 	// Globals has the first use of each global that does not exist. It omits globals that the code defines or tests
 	// for, and code that depends on such a test.
@@ -20,8 +20,8 @@ type Findings struct {
 	Patterns []string
 }
 
-// Lint returns the findings in all of src, from which alone the script was compiled. That takes another pass only if
-// src has exports that the script omits, and that other modules may import.
+// Lint returns the findings for all of src, including exports that tree shaking removed but other modules may import.
+// It bundles src again only if there are such exports. p must have been compiled from src alone.
 func (p *Script) Lint(src Source, o Options) Findings {
 	p.linting.Do(func() {
 		p.whole = p.Findings

@@ -31,7 +31,7 @@ func correctNewTarget(program *ast.Program, code string) {
 			at := target.Meta.Idx // goja does not set target.Idx
 			for _, f := range slices.Backward(functions) {
 				if f.Idx0() <= at && at < f.Idx1() {
-					if !constructors[f] { // class constructors always run under new, and this may be uninitialized
+					if !constructors[f] { // a class constructor always runs under new, and its this value may be uninitialized
 						*node = guardedNewTarget(target)
 					}
 					return
@@ -41,7 +41,7 @@ func correctNewTarget(program *ast.Program, code string) {
 	})
 }
 
-// guardedNewTarget is new.target && this instanceof new.target ? new.target : undefined.
+// guardedNewTarget returns the expression "new.target && this instanceof new.target ? new.target : undefined".
 func guardedNewTarget(target *ast.MetaProperty) ast.Expression {
 	at := target.Meta.Idx
 	made := &ast.BinaryExpression{Operator: jstoken.INSTANCEOF, Left: &ast.ThisExpression{Idx: at}, Right: target, Comparison: true}

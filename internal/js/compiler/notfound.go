@@ -14,9 +14,9 @@ import (
 // importSite identifies an unresolved import by the file and the text of esbuild's error about it.
 type importSite struct{ file, text string }
 
-// notFound handles an import that matches no module. That is an error, unless it is an import() or require() whose
-// failure the code catches. Only esbuild knows that, so the first build leaves such calls to it, and if that
-// succeeds, a second one resolves them to modules that throw.
+// notFound handles an import that matches no module. Such an import is an error, except for an import() or require()
+// whose failure the code catches. Only esbuild can tell whether the failure is caught, so the first build leaves these
+// calls to esbuild. If that build succeeds, a second build resolves them to modules that throw.
 func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	message := b.notFoundMessage(args.Path, args.Importer)
 	call := args.Kind == api.ResolveJSDynamicImport || args.Kind == api.ResolveJSRequireCall

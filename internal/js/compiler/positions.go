@@ -78,9 +78,9 @@ func advance(line, column int, text []byte) (int, int) {
 	return line, column
 }
 
-// findWord returns the start and end of the first match of re that continues neither a name nor a member access, or
-// nil. re should begin with a literal: package regexp then skips to it, whereas a leading \b or character class makes
-// it step through every byte of a large bundle.
+// findWord returns the start and end of the first match of re, or nil. It skips matches that follow an identifier
+// character or the dot of a member access. re should begin with a literal, which package regexp can search for quickly.
+// A leading \b or character class would make it step through every byte of a large bundle.
 func findWord(re *regexp.Regexp, code []byte) []int {
 	for from := 0; ; {
 		at := re.FindIndex(code[from:])
@@ -96,5 +96,6 @@ func findWord(re *regexp.Regexp, code []byte) []int {
 	}
 }
 
-// isASCIIName reports whether c is an ASCII character of a name. Other bytes may end a space or a byte order mark.
+// isASCIIName reports whether c is an ASCII identifier character. Non-ASCII bytes are excluded, because they may belong
+// to a Unicode space or a byte order mark.
 func isASCIIName(c byte) bool { return c < utf8.RuneSelf && isWordByte(c) || '0' <= c && c <= '9' }

@@ -12,8 +12,8 @@ const (
 	maxChain   = 10000     // operators, calls, members or commas in one expression
 	maxArrows  = 200       // a => b => c => …, or class extends class extends …
 	maxDeep    = 20000     // all of these combined, at any one position
-	maxSquares = 100000000 // sum of the squares of the lengths of chains: about a second
-	maxCubes   = 500000000 // sum of the cubes of the lengths of runs of arrows: about a second
+	maxSquares = 100000000 // sum of the squared chain lengths; takes about a second to parse
+	maxCubes   = 500000000 // sum of the cubed lengths of arrow chains; takes about a second to parse
 	maxForks   = 16        // tokenizations of a source in which slashes are ambiguous
 	maxGroups  = 200       // nested groups in a regular expression
 )
@@ -44,11 +44,11 @@ type frame struct {
 	sequence bool // commas here join expressions, they do not separate elements
 	labelled bool // the current element has a colon of its own, as in an object
 	ternary  int  // question marks without a colon yet
-	ops      int  // in the current expression
+	ops      int  // operators in the current expression
 	arrows   int
-	elses    int // in the current statement
+	elses    int // else branches in the current statement
 	commas   int
-	cases    int // in a switch
+	cases    int // case clauses of a switch
 }
 
 // branch is one possible tokenization of a source, with its counters.
@@ -89,9 +89,9 @@ func (r *branch) scan(src *Source, fork func(*branch) bool) error {
 
 // previousToken describes the token before the current one.
 type previousToken struct {
-	operand bool // it ended an operand
-	ended   bool // it may have ended a statement
-	control bool // it was the ) of if, while, for or with
+	operand bool // the token ended an operand
+	ended   bool // the token may have ended a statement
+	control bool // the token was the ) of if, while, for or with
 }
 
 // step counts one token and checks the limits.
@@ -126,7 +126,7 @@ func (r *branch) count(p previousToken) {
 	switch r.tok {
 	case tokOperand:
 		if p.operand && r.isTemplate() {
-			r.op(f) // tagged
+			r.op(f) // a tagged template counts as a call
 		}
 	case tokKeyword:
 		switch r.text {
@@ -194,7 +194,7 @@ func (r *branch) closeBracket() {
 	r.frames = r.frames[:len(r.frames)-1]
 }
 
-// isTemplate reports whether the token is a template, which after an operand is an argument.
+// isTemplate reports whether the token is a template literal. After an operand, it forms a tagged template.
 func (r *branch) isTemplate() bool { return r.src[r.start] == '`' }
 
 // startsStatement reports whether a keyword after an operand begins a new statement.

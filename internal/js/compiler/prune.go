@@ -13,12 +13,14 @@ import (
 //	  object: () => object
 //	});
 //
-// If a stored bundle only ever writes z.name, and calls only functions that ignore this, the other members can go. So
-// can the calls of __name that keep unused functions alive. The compiler's own run of esbuild then drops their code.
+// The unused members can be removed if the bundle uses z only in the form z.name, and no member that it calls uses the
+// this keyword. Calls of __name that keep unused functions alive can be removed too. When the compiler then runs
+// esbuild, tree shaking drops the unused code.
 
 const (
 	exportHelper = "\nvar __export = (target, all) => {\n"
-	// maxNamespaceDepth bounds the passes: removing a member can free the namespace that it refers to.
+	// maxNamespaceDepth limits the number of pruning passes. Several are needed, because removing a member can make a
+	// nested namespace prunable.
 	maxNamespaceDepth = 4
 )
 
@@ -29,15 +31,15 @@ var (
 	nameCall     = regexp.MustCompile(`^__name\(([\w$]+), "([\w$]+)"\);\n`)
 )
 
-// usage is how a bundle uses its names, whatever their scopes.
+// usage records how a bundle uses each identifier, ignoring scopes.
 type usage struct {
 	whole, partial map[string]int     // how often a name occurs without and with a dot after it
 	members        map[[2]string]bool // each object.member, and whether it is called
-	thisFree       map[string]bool    // the top-level functions that do not use this
+	thisFree       map[string]bool    // the top-level functions that do not use the this keyword
 	calls          []int              // offsets of the top-level calls of __export and __name
 }
 
-// usageOf returns nil if the code can be tokenized in several ways.
+// usageOf scans code for uses of identifiers. It returns nil if the code can be tokenized in several ways.
 func usageOf(code string) *usage {
 	u := &usage{whole: map[string]int{}, partial: map[string]int{}, members: map[[2]string]bool{}, thisFree: map[string]bool{}}
 	var in enclosing
@@ -70,8 +72,8 @@ func usageOf(code string) *usage {
 // enclosing tracks the function to which a token belongs.
 type enclosing struct {
 	function string   // the top-level function, or ""
-	nested   int      // the bracket depth of a function inside it that has its own this, or 0
-	previous string   // token
+	nested   int      // bracket depth of a nested function with its own this binding, or 0
+	previous string   // text of the previous token
 	heads    []string // the tokens before the open parentheses
 	head     string   // the token before the parentheses that were closed last
 }
@@ -122,7 +124,7 @@ func pruneNamespaces(code string) string {
 			if call == nil || u.whole[call[1]] != 2 || !strings.HasSuffix(code[:at], "\nvar "+call[1]+" = {};\n") || u.reflects(call[1]) {
 				continue
 			}
-			u.whole[call[1]] = 0 // done
+			u.whole[call[1]] = 0 // skip this namespace in later passes
 			for at, value := range u.unused(call[1], code, at+len(call[0])) {
 				blank(at)
 				u.whole[value]--
@@ -137,7 +139,8 @@ func pruneNamespaces(code string) string {
 	return string(out)
 }
 
-// unused returns the values of the members that nothing can read, by the offsets of their lines. The first is at at.
+// unused finds the members of a namespace object that are never read, and maps the offset of each member's line to the
+// variable that it exports. The member list starts at code[at]. The result is nil if pruning is unsafe.
 func (u *usage) unused(object, code string, at int) map[int]string {
 	values := map[int]string{}
 	for line := range strings.Lines(code[at:]) {

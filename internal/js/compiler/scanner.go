@@ -11,9 +11,9 @@ type token uint8
 const (
 	tokEOF      token = iota
 	tokOperand        // identifier, number, string, template without substitutions, regular expression
-	tokKeyword        // a word that begins or joins something: typeof, in, if, class, async, …
+	tokKeyword        // a word that does not end an expression, such as typeof, in, if, class or async
 	tokOperator       // any punctuator that is not one of the following
-	tokPostfix        // ++, --, and ! after an operand: keeps the operand state
+	tokPostfix        // ++, --, or ! after an operand; leaves scanner.operand unchanged
 	tokArrow
 	tokOpen  // ( [ { and the ${ of a template
 	tokClose // ) ] } and the } that ends a substitution
@@ -25,7 +25,7 @@ const (
 
 // keywords are the words that do not end an expression. Some may also be identifiers; a slash after those is ambiguous.
 var keywords = func() map[string]bool {
-	m := map[string]bool{} // value: always a keyword
+	m := map[string]bool{} // true if the word can never be an identifier
 	for w := range strings.FieldsSeq("await case class delete do else extends for function if in instanceof new return throw typeof void while with const var import export default enum") {
 		m[w] = true
 	}
@@ -47,18 +47,18 @@ type scanner struct {
 	pos int
 
 	tok     token
-	start   int    // of the token
-	text    string // of an operand or keyword
+	start   int    // offset of the token in src
+	text    string // text of the token, if it is a word or a regular expression
 	newline bool   // a line ended before the token
 	regex   bool   // the operand is a regular expression
 
 	operand   bool // the previous token ended an operand
-	ambiguous bool // the previous token may or may not have ended one
+	ambiguous bool // it is unknown whether the previous token ended an operand
 	member    bool // the previous token is . or ?.
 	last      byte // first byte of the previous token
 	lastWord  string
-	control   []bool // for each open bracket: ( of if, while, for, with
-	tmpl      []bool // for each open bracket: ${
+	control   []bool // for each open bracket, whether it is the ( of if, while, for or with
+	tmpl      []bool // for each open bracket, whether it is the ${ of a template
 
 	fork *scanner // at an ambiguous slash, the scanner for the other reading
 }
@@ -102,7 +102,7 @@ func (s *scanner) next() token {
 	return s.tok
 }
 
-// set records the token, and what it means for the next one.
+// set records the current token, and the state needed to interpret the next token.
 func (s *scanner) set(tok token, operand, ambiguous bool) {
 	s.tok, s.operand, s.ambiguous = tok, operand, ambiguous
 	s.last, s.member = s.src[s.start], false
@@ -261,8 +261,8 @@ func (s *scanner) template() {
 	s.set(tokOperand, true, false)
 }
 
-// isControl reports whether a ( now belongs to a statement: a slash after its
-// ) begins a regular expression.
+// isControl reports whether a "(" at the current position follows if, while, for or with. If so, a slash after the
+// matching ")" begins a regular expression.
 func (s *scanner) isControl() bool {
 	switch s.lastWord {
 	case "if", "while", "for", "with":

@@ -81,7 +81,7 @@ func (s Source) applySourceMap(e *Error) {
 type loaded struct {
 	Source
 	script []byte         // the code without its source map
-	inline *sourcemap.Map // or nil
+	inline *sourcemap.Map // the inline source map, or nil
 }
 
 // files returns the source's file name and those in its source map, except for third-party files.

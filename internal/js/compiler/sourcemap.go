@@ -9,8 +9,8 @@ import (
 )
 
 // fixSourceMap prepares esbuild's map for goja: it renames the sources and shifts the columns. Source map columns are
-// 0-based, but goja looks up 1-based columns and returns the map's unchanged, so both must be incremented to match what
-// an editor shows.
+// 0-based, but goja looks up 1-based columns and returns the mapped column unchanged. So both generated and original
+// columns must be incremented to match what an editor shows.
 func fixSourceMap(data []byte, rename func(string) string) ([]byte, error) {
 	var m sourcemap.Map
 	if err := json.Unmarshal(data, &m); err != nil {
@@ -27,8 +27,9 @@ func fixSourceMap(data []byte, rename func(string) string) ([]byte, error) {
 	return json.Marshal(m)
 }
 
-// dropRepeats removes the segments at the end of each line that repeat the source position before them. Packages are
-// stored with one position for each line, which esbuild copies to each token, and goja keeps 24 bytes for each segment.
+// dropRepeats removes the trailing segments of each line that map to the same source position as the preceding segment.
+// This saves memory, because goja keeps 24 bytes per segment. Repeats are common: packages are stored with one position
+// per line, and esbuild copies that position to every token.
 func dropRepeats(mappings string) string {
 	lines := strings.Split(mappings, ";")
 	for i, line := range lines {

@@ -100,7 +100,7 @@ func isNamed(e ast.Expression, name unistring.String) bool {
 	return ok && id.Name == name
 }
 
-// isStrict reports whether the only method of an object has the directive.
+// isStrict reports whether the only method of a module wrapper begins with "use strict".
 func isStrict(module *ast.ObjectLiteral) bool {
 	if len(module.Value) != 1 {
 		return false

@@ -35,13 +35,14 @@ func (out *bundleOutput) parse() (*tree, error) {
 // position returns the source position of an offset.
 func (t *tree) position(at file.Idx) file.Position {
 	p := t.File.Position(int(at) - t.File.Base())
-	if name, err := url.PathUnescape(p.Filename); err == nil && t.files[name] != "" { // goja treats it as a URL
+	if name, err := url.PathUnescape(p.Filename); err == nil && t.files[name] != "" { // goja escapes the file name like a URL
 		p.Filename = name
 	}
 	return p
 }
 
-// editable returns a position for a warning, or "" if it is in a package.
+// editable formats a source position for a warning. It returns "" for a position in a third-party package, which the
+// author cannot edit.
 func (t *tree) editable(at file.Idx) string {
 	p := t.position(at)
 	if strings.Contains(p.Filename, packagesDir) || !t.original.mapped && t.original.inPackage(p.Line) {
@@ -54,17 +55,18 @@ func (t *tree) editable(at file.Idx) string {
 type original struct {
 	mapped     bool     // the module has a source map
 	file       string   // the only source that the map embeds, if any
-	unexported []string // the hooks that it declares without exporting them
+	unexported []string // the hooks that the file declares but does not export
 	sections   []section
 }
 
-// section is a part of a bundle without a source map.
+// section marks where the code of one input file begins in a bundle that has no source map.
 type section struct {
 	line      int
 	inPackage bool
 }
 
-// sectionComment matches the comment with which esbuild, and so wrangler, begins the code of each file.
+// sectionComment matches the file name comment that esbuild writes before the code of each input file. Bundles from
+// wrangler have it too.
 var sectionComment = regexp.MustCompile(`^// \S+\.[cm]?[jt]sx?\n`)
 
 func originalOf(entry *loaded) (o original) {

@@ -195,7 +195,7 @@ func (f visitor) node(node any) {
 	case *ast.BooleanLiteral, *ast.BranchStatement, *ast.DebuggerStatement, *ast.EmptyStatement, *ast.MetaProperty,
 		*ast.NullLiteral, *ast.NumberLiteral, *ast.PrivateIdentifier, *ast.RegExpLiteral, *ast.StringLiteral,
 		*ast.SuperExpression, *ast.TemplateElement, *ast.ThisExpression:
-	default: // of a newer goja; skipping it would leave its code without guards
+	default: // a node type from a newer goja; skipping it would leave its code without limit checks
 		panic(fmt.Sprintf("unknown syntax node %T", node))
 	}
 }

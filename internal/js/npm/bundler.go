@@ -16,18 +16,18 @@ import (
 
 // The esbuild namespaces of virtual modules.
 const (
-	nsRequired = "required" // modules of the engine that a package requires
+	nsRequired = "required" // built-in modules loaded with require()
 	nsMissing  = "missing"  // modules of Node.js that the engine lacks
 )
 
 // bundler runs esbuild for a file.
 type bundler struct {
 	File
-	from     string // the directory of the file as it was named, which its own imports are resolved from
-	dir      string // that of Path: with symbolic links resolved, like all paths that esbuild reports
+	from     string // the file's directory as given by the caller; the file's imports are resolved from here
+	dir      string // the same directory with symbolic links resolved, as in the paths that esbuild reports
 	project  string // the nearest package.json above dir, or ""
 	tsconfig string // the nearest tsconfig.json above the file, or ""
-	extra    string // appended to the code
+	extra    string // code to append to the file
 
 	configured bool // the tsconfig.json changes how the file itself is compiled
 	syntaxOnly bool // the last build failed because the file itself does not parse
@@ -36,7 +36,7 @@ type bundler struct {
 	resolved atomic.Bool // an import was resolved, so the file parses
 	required sync.Map    // the paths of other modules in require() calls
 	watched  sync.Map    // the directories whose configuration files were passed to Watch
-	maps     sync.Map    // of *sourcemap.Map, by the path of a file that was compiled with tsconfig
+	maps     sync.Map    // maps the path of each file compiled with tsconfig to its *sourcemap.Map
 }
 
 func newBundler(f File) *bundler {
@@ -79,8 +79,8 @@ func (b *bundler) build(extra string) (*output, error) {
 	return out, json.Unmarshal([]byte(result.Metafile), &out.meta)
 }
 
-// restoreRequire turns esbuild's __require() of other modules, which throws, back into require(), which the compiler
-// resolves. Columns stay the same.
+// restoreRequire changes __require() back to require() for imports of other stored modules. esbuild's __require would
+// throw at run time, whereas the compiler can resolve require. Padding keeps the columns unchanged.
 func (b *bundler) restoreRequire(code []byte) []byte {
 	for path := range b.required.Range {
 		call := fmt.Sprintf("require(%q)", path)

@@ -20,29 +20,30 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 )
 
-// Cache reuses bundles whose inputs have not changed. It serves one reading of a set of files, during which it looks
-// at each input once. The zero value is empty. It is not safe for concurrent use.
+// Cache reuses bundles whose inputs have not changed. It checks each input only once, so use [Cache.Next] before
+// loading the files again. The zero value is an empty cache. A Cache is not safe for concurrent use.
 type Cache struct {
 	// Dir is where [Cache.Save] has stored the bundles of an earlier process. Optional.
 	Dir string
-	// Digests makes [File.Bundle] return the digest of the code, which then need not be read. Do not save such a cache.
+	// Digests makes [File.Bundle] return the digest of the code instead of the code, which avoids reading cached code
+	// from disk. Do not call Save if Digests is set.
 	Digests bool
 
-	earlier, used map[string]*cached // by file name in Dir
+	earlier, used map[string]*cached // bundles of the previous and the current load, by file name in Dir
 	seen          observer
 }
 
 // cached is a bundle with its inputs. Its file has a line of JSON, followed by the code.
 type cached struct {
 	Inputs   *inputs `json:"inputs"`
-	Digest   []byte  `json:"digest"` // empty like code
+	Digest   []byte  `json:"digest"` // SHA-256 of code; empty if there was nothing to bundle
 	Checksum uint32  `json:"checksum"`
 
 	code  []byte // empty if there was nothing to bundle
 	saved bool
 }
 
-// Next returns a cache for reading the files again, which has the bundles that c has used.
+// Next returns a cache for loading the files again. The new cache starts with the bundles that c has used.
 func (c *Cache) Next() *Cache { return &Cache{Dir: c.Dir, earlier: c.used} }
 
 // program identifies this executable, because another one may bundle differently.
@@ -59,7 +60,7 @@ var program = sync.OnceValue(func() string {
 
 // bundle is [File.Bundle] for a file with an absolute path.
 func (c *Cache) bundle(f File) ([]byte, bool, error) {
-	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // without it, no import resolves
+	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // if this fails, resolving imports fails too
 	name := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q %d %s", program(), f.Path, dir, f.Limit, f.Code)))
 	entry := c.find(name)
 	if entry == nil || !entry.Inputs.unchanged(f, &c.seen) {
@@ -69,7 +70,7 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 			sum := sha256.Sum256(code)
 			entry.Digest = sum[:]
 		}
-		if err != nil || entry.Inputs.incomplete || bytes.Contains(code, []byte("__glob")) { // esbuild expands import("./" + name) itself
+		if err != nil || entry.Inputs.incomplete || bytes.Contains(code, []byte("__glob")) { // esbuild expands import("./" + name) without reporting the inputs
 			return code, ok, err
 		}
 		entry.code, entry.Checksum = code, crc32.ChecksumIEEE(code)
@@ -84,7 +85,7 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	return entry.code, len(entry.code) > 0, nil
 }
 
-// find returns nil if a bundle is missing or damaged.
+// find returns the cached bundle with the given name, or nil if it is missing or damaged.
 func (c *Cache) find(name string) *cached {
 	if entry := cmp.Or(c.used[name], c.earlier[name]); entry != nil || c.Dir == "" {
 		return entry
@@ -95,7 +96,7 @@ func (c *Cache) find(name string) *cached {
 	}
 	defer file.Close()
 	r, entry := bufio.NewReader(file), &cached{saved: true}
-	header, _ := r.ReadBytes('\n') // a part is not valid JSON
+	header, _ := r.ReadBytes('\n') // a truncated header fails to unmarshal below
 	stat, err := file.Stat()
 	if err != nil || json.Unmarshal(header, entry) != nil || entry.Inputs == nil {
 		return nil
@@ -109,7 +110,7 @@ func (c *Cache) find(name string) *cached {
 	return entry
 }
 
-// Save stores the bundles that were used in Dir, and removes all others.
+// Save writes the bundles that c has used to Dir, and removes all other files from Dir.
 func (c *Cache) Save() error {
 	if c.earlier = nil; c.Dir == "" {
 		return nil
@@ -128,7 +129,7 @@ func (c *Cache) Save() error {
 	}
 	for name, entry := range c.used {
 		if err == nil && !entry.saved {
-			header, _ := json.Marshal(entry) // strings and numbers
+			header, _ := json.Marshal(entry) // these field types always marshal
 			err = atomicfile.Write(filepath.Join(c.Dir, name), slices.Concat(header, []byte("\n"), entry.code), false)
 			entry.saved = err == nil
 		}

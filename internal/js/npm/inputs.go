@@ -12,12 +12,12 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// inputs is what a bundle depends on, besides its own file. Modification times would not do: those in container images
-// are often constant.
+// inputs records everything that a bundle depends on, besides its own file. It uses content digests, because
+// modification times are often constant in container images.
 type inputs struct {
-	// Files has the digests of sources and configuration files, also of missing ones.
+	// Files maps the paths of sources and configuration files to their digests. A missing file has an empty digest.
 	Files map[string]string `json:"files"`
-	// Imports has what esbuild resolves imports to, except for relative ones in packages.
+	// Imports maps each import to the path that esbuild resolved. Relative imports inside packages are omitted.
 	Imports map[importKey]string `json:"imports"`
 	// Modules has the results of [File.Module].
 	Modules map[string]bool `json:"modules"`
@@ -32,7 +32,7 @@ type importKey string
 
 const importFormat = "%d %q %q"
 
-// observer looks at each input once.
+// observer caches file digests and resolved imports, so that each input is checked once.
 type observer struct{ results sync.Map }
 
 func (o *observer) once(key any, look func() string) string {
@@ -43,7 +43,7 @@ func (o *observer) once(key any, look func() string) string {
 	return result.(string)
 }
 
-// digest is empty for a file that cannot be read.
+// digest returns a hash of the file's content, or "" if the file cannot be read.
 func (o *observer) digest(path string) string {
 	return o.once(path, func() string {
 		data, err := os.ReadFile(path)
@@ -104,18 +104,19 @@ func (in *inputs) addSource(path string) {
 	}
 }
 
-// These find the files that a tsconfig.json extends. It may have comments, so it is not JSON.
+// These patterns find the files that a tsconfig.json extends. encoding/json cannot parse the file, because it may
+// contain comments.
 var (
 	extends = regexp.MustCompile(`"extends"\s*:\s*("[^"]*"|\[[^\]]*\])`)
 	quoted  = regexp.MustCompile(`"([^"]*)"`)
 )
 
-// addConfig records a tsconfig.json and those that it extends, and reports whether it exists.
+// addConfig records the tsconfig.json at path and the files that it extends. It reports whether path exists.
 func (in *inputs) addConfig(path string) bool {
 	if isNew, exists := in.addFile(path), in.seen.digest(path) != ""; !isNew || !exists {
 		return exists
 	}
-	data, _ := os.ReadFile(path) // if it has gone, its digest no longer matches
+	data, _ := os.ReadFile(path) // if the file was just deleted, its recorded digest invalidates the bundle
 	path, _ = filepath.EvalSymlinks(path)
 	all := extends.FindAllStringSubmatch(string(data), -1)
 	complete := len(all) == strings.Count(string(data), `"extends"`)
@@ -175,7 +176,7 @@ func (in *inputs) unchanged(f File, seen *observer) bool {
 	}
 	if same < len(in.Imports) {
 		same = 0
-		o := options() // without entry points: a build is the only way to esbuild's resolver
+		o := options() // esbuild exposes its resolver only during a build, so run one without entry points
 		o.Sourcemap, o.Plugins = api.SourceMapNone, []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
 			build.OnStart(func() (api.OnStartResult, error) {
 				for key, path := range in.Imports {

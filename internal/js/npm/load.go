@@ -15,7 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
-// load reads the author's files, and decodes them like all text files.
+// load is esbuild's OnLoad callback for files. It decodes the author's text files with text.Decode, and leaves
+// installed packages to esbuild.
 func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if args.Path == b.Path {
 		code := string(b.Code) + b.extra
@@ -28,7 +29,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		switch {
 		case b.inProject(args.Path):
 			return api.OnLoadResult{}, fmt.Errorf("%s: CSS cannot be imported; to import its text, name the file %[1]s.txt", filepath.Base(args.Path))
-		case !strings.HasSuffix(name, ".module.css"): // which exports class names
+		case !strings.HasSuffix(name, ".module.css"): // CSS modules are kept, because they export class names
 			return api.OnLoadResult{Contents: new(string), Loader: api.LoaderEmpty}, nil
 		}
 	}
@@ -54,11 +55,12 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderDefault}, nil
 }
 
-// configure compiles code with the module's tsconfig.json, if that makes a difference.
+// configure compiles code with the module's tsconfig.json, if that changes the output.
 //
-// Esbuild applies the nearest tsconfig.json to the files that it resolves itself. That leaves files without one, and
-// the module's own file, which must keep its format whatever the "type" in package.json is. The option Tsconfig would
-// cover them, but would also override the paths and the JSX settings of every other package of a workspace.
+// esbuild applies the nearest tsconfig.json to the files that it resolves itself. Two cases remain: files with no
+// tsconfig.json above them, and the module's own file. The plugin resolves the latter, so that "type" in package.json
+// cannot change its format. esbuild's Tsconfig option would cover both cases, but would also override the paths and JSX
+// settings of every other package in a workspace.
 func (b *bundler) configure(path, code string, loader api.Loader) (result api.OnLoadResult, changed bool) {
 	result = api.OnLoadResult{Contents: &code, Loader: loader}
 	if b.tsconfig == "" {
@@ -68,7 +70,7 @@ func (b *bundler) configure(path, code string, loader api.Loader) (result api.On
 	if len(errs) > 0 {
 		return api.OnLoadResult{Errors: errs}, false
 	}
-	plain, _ := b.transform(path, result, "") // if it fails, it differs
+	plain, _ := b.transform(path, result, "") // a failure yields nil, which counts as different output
 	with, m := sourcemap.Split(compiled)
 	without, _ := sourcemap.Split(plain)
 	if strings.TrimPrefix(string(with), useStrict) == strings.TrimPrefix(string(without), useStrict) {
@@ -140,7 +142,8 @@ func loadMissing(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 }
 
-// globalMembers are the members of such modules that are also globals, as the body of an object literal.
+// globalMembers lists, for each missing Node.js module, the members that globals can provide. Each value is the body of
+// an object literal.
 var globalMembers = map[string]string{
 	"process":    "env: process.env",
 	"timers":     "setTimeout, setInterval, setImmediate, clearTimeout, clearInterval, clearImmediate",

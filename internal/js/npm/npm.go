@@ -41,7 +41,7 @@ type File struct {
 	// Cache may have the bundle already, in which case Watch is not called. Optional.
 	Cache *Cache
 
-	inputs *inputs // or nil
+	inputs *inputs // records dependencies for Cache; nil without a cache
 }
 
 // Bundle bundles the code with its imports into a JavaScript ES module with a source map. If there is nothing to
@@ -75,7 +75,7 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 		if out, err = b.build("\nexport { " + strings.Join(hooks, ", ") + " };"); err != nil {
 			return nil, false, err
 		}
-		out.code = File{Path: f.Path, Code: f.Code}.withSource(out.code) // the compiler needs it, whatever the limit
+		out.code = File{Path: f.Path, Code: f.Code}.withSource(out.code) // ignore Limit: the compiler needs the source to find unexported hooks
 	}
 	if f.Limit > 0 && len(out.code) > f.Limit {
 		return nil, false, fmt.Errorf("is %s including imported packages, and the limit is %s; the largest are %s",
@@ -179,8 +179,9 @@ type output struct {
 	meta metafile
 }
 
-// plain returns the hooks that the file declares but does not export. They may count as hooks, but esbuild would
-// drop them here. The compiler tells them from real exports with [File.UnexportedHooks].
+// plain returns the hooks that the file declares but does not export. The caller adds exports for them, because esbuild
+// would otherwise remove them. The compiler uses [File.UnexportedHooks] to distinguish the added exports from the
+// author's.
 func (f File) plain(out *output) []string {
 	if out.meta.format(f.Path) == "cjs" {
 		return nil
@@ -252,10 +253,11 @@ func options() api.BuildOptions {
 	return api.BuildOptions{
 		Bundle: true,
 		Format: api.FormatESModule,
-		// As on other worker platforms: the Node.js builds of packages need Node.js modules.
+		// Use the browser builds of packages, as other worker platforms do, because the Node.js builds need Node.js
+		// modules.
 		Platform:       api.PlatformBrowser,
 		Conditions:     []string{"workerd", "worker", "module"},
-		Target:         api.ESNext, // the engine lowers what it lacks
+		Target:         api.ESNext, // package compiler later lowers the syntax that goja lacks
 		KeepNames:      true,
 		Define:         map[string]string{"process.env.NODE_ENV": `"production"`},
 		JSX:            api.JSXAutomatic,

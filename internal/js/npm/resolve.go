@@ -49,7 +49,7 @@ func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResol
 			"the package %s cannot run here: it is not pure JavaScript; %s", importer, instead)}}}
 	}
 	name := strings.TrimPrefix(args.Path, "node:")
-	if !slices.Contains(nodeModules, name) || resolvable(build, args) { // a package or the "browser" field may replace it
+	if !slices.Contains(nodeModules, name) || resolvable(build, args) { // a package or the "browser" field may replace a Node.js module
 		return api.OnResolveResult{}
 	}
 	if never {
@@ -79,7 +79,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	if b.Watch == nil && !besides(path) || resolvable(build, args) {
 		return api.OnResolveResult{}
 	}
-	if b.Watch != nil { // creating the file changes one of these
+	if b.Watch != nil { // watch for the creation of the missing file
 		b.Watch(filepath.Dir(target))
 		b.Watch(target)
 	}
@@ -89,7 +89,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	return api.OnResolveResult{}
 }
 
-// resolveBare resolves any other import of a file outside node_modules.
+// resolveBare resolves a non-relative import in a file outside node_modules.
 func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	own := b.inProject(args.Importer)
 	switch name := strings.TrimPrefix(args.Path, "node:"); {
@@ -97,7 +97,7 @@ func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api
 		return api.OnResolveResult{}
 	case own && b.isModule(args.Path):
 		return b.external(args.Path, args)
-	case resolvable(build, args), strings.HasPrefix(args.Path, "#"): // for which esbuild has the better error
+	case resolvable(build, args), strings.HasPrefix(args.Path, "#"): // esbuild gives a better error for unresolved # imports
 		return api.OnResolveResult{}
 	case !own && slices.Contains(nodeModules, name): // a linked package works like an installed one
 		return api.OnResolveResult{Path: name, Namespace: nsMissing}

@@ -11,9 +11,9 @@ import (
 type set struct {
 	members []string // characters, ranges and properties, in class syntax
 	others  []string // expressions that match one character
-	words   []string // expressions for strings of any other length
+	words   []string // expressions that match the empty string or several characters
 	negated bool
-	ranged  bool // it is a range
+	ranged  bool // whether the set is a single range, such as a-z
 }
 
 const anyCharacter = `[\s\S]`
@@ -32,7 +32,7 @@ func (s *set) String() string {
 		}
 		return "[" + members + "]"
 	}
-	words := slices.Clone(s.words) // of which the longest matches
+	words := slices.Clone(s.words) // sorted below, so that the longest string is tried first
 	slices.SortStableFunc(words, func(a, b string) int { return len(b) - len(a) })
 	all := slices.Concat(words, s.others)
 	if members != "" {
@@ -124,7 +124,7 @@ func (t *translator) setClass() (*set, error) {
 // operands reads the contents of a class and its closing bracket.
 func (t *translator) operands() (*set, error) {
 	s := &set{}
-	before := "" // the operator, if there is one
+	before := "" // the set operator seen so far: "--", "&&" or ""
 	for n := 0; ; n++ {
 		switch {
 		case t.pos >= len(t.src):
@@ -162,7 +162,7 @@ func (t *translator) operands() (*set, error) {
 				return nil, err
 			}
 			if s.add(more); more.ranged {
-				n++ // too many for an operator
+				n++ // count a range twice, so that a following operator is rejected
 			}
 		}
 	}
@@ -203,7 +203,7 @@ func (t *translator) member() (string, error) {
 	return c, err
 }
 
-// quoted reads \q{…}, strings with | between them.
+// quoted reads a \q{…} escape, which lists strings separated by |.
 func (t *translator) quoted() (*set, error) {
 	t.pos += len(`\q{`)
 	s := &set{}

@@ -60,7 +60,7 @@ func (t *translator) next() string {
 			if end := strings.IndexByte(rest, '}'); end > 0 {
 				n = end + 1
 			} else {
-				n = len(rest) // goja rejects it
+				n = len(rest) // goja rejects the unterminated escape
 			}
 		}
 	}
@@ -68,8 +68,8 @@ func (t *translator) next() string {
 	return rest[:n]
 }
 
-// character reads a character or an escape with the flag u or v. goja validates it, except for the errors that
-// have an obvious fix.
+// character reads a character or an escape in a pattern with the flag u or v. It reports only errors for which it can
+// suggest a fix, and leaves other validation to goja.
 func (t *translator) character(inClass bool) (string, error) {
 	c := t.next()
 	if !isClassEscape(c) || len(c) == 2 {

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// goja matches by backtracking, which takes exponential time to reject an input for a pattern such as ^(\w+\s?)*$.
-// Go's engine rejects it in linear time, and is asked first.
+// goja matches by backtracking, which takes exponential time to reject an input for a pattern such as ^(\w+\s?)*$. Go's
+// regexp package rejects such input in linear time, so it is tried first.
 
 const (
 	spaces    = `\t-\r \xa0\x{1680}\x{2000}-\x{200a}\x{2028}\x{2029}\x{202f}\x{205f}\x{3000}\x{feff}`
@@ -17,15 +17,17 @@ const (
 		`\x{2060}-\x{2fff}\x{3001}-\x{fefe}\x{ff00}-\x{10ffff}`
 )
 
-// Linear returns an expression that matches the same inputs as w does from index 0, or more with the flag y. It
-// returns nil if w repeats no group that has a choice, or uses what Go's engine lacks or interprets differently.
-// With the flag i, the engines disagree on inputs with U+017F or U+212A.
+// Linear returns a Go regexp that matches the same inputs as w does when searching from index 0. It ignores the flag y,
+// and may then match more inputs. With the flag i, the engines disagree on inputs that contain U+017F or U+212A.
+//
+// Linear returns nil unless w repeats a group that contains a quantifier or an alternation. It also returns nil if w
+// uses syntax that Go lacks or interprets differently.
 func Linear(w Written) *regexp.Regexp {
 	source := linearSource(w)
 	if source == "" {
 		return nil
 	}
-	re, _ := regexp.Compile(source) // it fails for counts above 1000
+	re, _ := regexp.Compile(source) // re is nil if a repeat count exceeds 1000
 	return re
 }
 
@@ -49,7 +51,7 @@ func linearSource(w Written) string {
 				return ""
 			}
 			if inClass && isClassEscape(rest) && (strings.HasSuffix(out.String(), "-") || strings.HasPrefix(rest[n:], "-") && !strings.HasPrefix(rest[n:], "-]")) {
-				return "" // not a range, though it looks like one
+				return "" // in JavaScript, a hyphen next to a class escape does not form a range
 			}
 		case inClass:
 			if inClass = c != ']'; c == '[' {

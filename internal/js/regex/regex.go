@@ -1,8 +1,8 @@
-// Package regex rewrites regular expressions that goja does not support to ones that it does: the flags v and d,
-// groups that share a name, surrogates, and lenient syntax with the flag u. It also marks those for [Linear].
+// Package regex translates regular expressions into syntax that goja supports. It handles the flags v and d, duplicate
+// group names, surrogates, and lenient syntax with the flag u. It also marks the patterns to which [Linear] applies.
 //
-// A rewritten pattern ends with a lookahead that always succeeds. A branch of it that is never tried holds the
-// original pattern and flags, for source and flags to show.
+// A translated pattern ends with a marker: a lookahead that always succeeds. An unused branch of the lookahead encodes
+// the original pattern and flags, so that the source and flags properties of the RegExp can report them.
 package regex
 
 import (
@@ -110,11 +110,11 @@ type translator struct {
 	out     strings.Builder
 	unicode bool // flag u or v
 	sets    bool // flag v
-	looked  bool // see extension
+	looked  bool // whether a lookaround or a backreference has been seen; see extension
 
 	names  map[string]int // number of groups with each name
 	shared bool           // some groups share a name
-	tags   map[string]int // numbers the classes with surrogates; nil if they need no translation
+	tags   map[string]int // a number for each class that contains surrogates; nil if none needs translation
 }
 
 func (t *translator) peek(s string) bool { return strings.HasPrefix(t.src[t.pos:], s) }
@@ -202,7 +202,7 @@ func (t *translator) countNames() (groups int) {
 	return groups
 }
 
-// name reads a group name after a prefix of behind bytes.
+// name skips a prefix, whose length in bytes is given, and reads a group name and its closing ">".
 func (t *translator) name(behind int) string {
 	name, _, _ := strings.Cut(t.src[t.pos+behind:], ">")
 	t.pos = min(t.pos+behind+len(name)+1, len(t.src))
@@ -216,8 +216,8 @@ func numbered(name string, n int) string {
 	return fmt.Sprint(name, suffix, n)
 }
 
-// reference translates a named backreference to a reference to each group of that name. Unmatched groups match the
-// empty string.
+// reference translates a named backreference into a sequence of references, one for each group of that name. This works
+// because a reference to an unmatched group matches the empty string.
 func (t *translator) reference() {
 	name := t.name(len(`\k<`))
 	t.out.WriteString("(?:")

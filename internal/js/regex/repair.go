@@ -11,7 +11,7 @@ import (
 )
 
 // Earlier releases matched with Go's engine, which accepts some patterns that JavaScript rejects, and reads others
-// differently. Stored modules may have both.
+// differently. Stored modules may contain both kinds of pattern.
 
 var (
 	posixClass = regexp.MustCompile(`^\[:\^?(?:alnum|alpha|ascii|blank|cntrl|digit|graph|lower|print|punct|space|upper|word|xdigit):\]`)
@@ -39,7 +39,7 @@ func repair(w Written) (source, problem string) {
 	return source, problem
 }
 
-// maxTried bounds the patterns that are compiled to see whether they are valid only with POSIX classes.
+// maxTried is the maximum length of a pattern that repair test-compiles to decide whether it relies on POSIX classes.
 const maxTried = 1000
 
 // goClass returns the members of a class in Go's syntax, such as [[:digit:]], as ranges of code units.
@@ -53,14 +53,14 @@ func goClass(class string) string {
 	return members.String()
 }
 
-// hyphens have the Unicode property Hyphen.
+// hyphens lists the characters with the Unicode property Hyphen.
 const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 
 func rewrite(w Written, posix bool) (source, problem string) {
 	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
 	groups := t.countNames()
 	pieces := make([]string, 0, len(t.src))
-	var open []int // for each open group, its first piece if it cannot be repeated, or else -1
+	var open []int // for each open group: its index in pieces if it is an assertion that must not be repeated, else -1
 	classes := 0
 	for t.pos < len(t.src) {
 		rest, assertion := t.src[t.pos:], -1
@@ -121,16 +121,16 @@ func (t *translator) extension() bool {
 	return t.looked && (t.peek("(?#") || t.peek("(?>") || t.peek("(?("))
 }
 
-// invalidEscape returns what the escape at the start of s means without the flag u, and its length, if it is invalid
-// with that flag.
+// invalidEscape checks whether the escape at the start of s is invalid with the flag u. If so, it returns the escape's
+// meaning without that flag, and its length. Otherwise n is 0.
 func invalidEscape(s string, inClass bool, groups int, named bool) (meant string, n int) {
 	digits := s[1 : len(s)-len(strings.TrimLeft(s[1:], "0123456789"))]
-	number, _ := strconv.Atoi(digits) // too large for a group if it fails
+	number, _ := strconv.Atoi(digits) // on overflow, number is larger than any group number
 	switch c := s[1]; {
 	case digits == "0", digits != "" && c != '0' && !inClass && number <= groups:
 	case octalEscape.MatchString(s):
 		n = len(octalEscape.FindString(s))
-		code, _ := strconv.ParseUint(s[1:n], 8, 8) // it has matched
+		code, _ := strconv.ParseUint(s[1:n], 8, 8) // octalEscape has validated the digits
 		return fmt.Sprintf(`\x%02x`, code), n
 	case digits != "", c == 'B' && inClass, c == 'k' && (inClass || !named), strings.IndexByte("xukc", c) >= 0 && !wholeEscape.MatchString(s):
 		return fmt.Sprintf(`\x%02x`, c), 2

@@ -7,17 +7,21 @@ import (
 	"unicode/utf16"
 )
 
-// Without the flag u, a pattern matches UTF-16 code units. regexp2 keeps the keys of its classes and strings, and the
-// prefixes that it searches for, in UTF-8, where every surrogate becomes U+FFFD. It then takes [\udc00-\udfff] for
-// [\ud800-\udbff], and never finds [\ud83d\ude00]. So a surrogate is matched by a class that also has a range of its
-// own, which makes its key unique and is too large for a prefix, behind a lookahead that excludes that range.
+// Without the flag u, a pattern matches UTF-16 code units. But regexp2 uses UTF-8 for the lookup keys of its classes
+// and strings, and for its search prefixes, so every surrogate in them becomes U+FFFD. As a result, it confuses
+// [\udc00-\udfff] with [\ud800-\udbff], and never finds [\ud83d\ude00].
+//
+// The workaround matches each surrogate with a class that also contains a unique range of ordinary characters, called a
+// tag. The tag makes the key unique, and makes the class too large to be a search prefix. A lookahead before the class
+// prevents the tag itself from matching.
 
-// notSurrogate matches every other code unit.
+// notSurrogate matches any code unit that is not a surrogate.
 const notSurrogate = `[\x00-\ud7ff\ue000-\uffff]`
 
 var surrogate = regexp.MustCompile(`\\u[dD][89a-fA-F][[:xdigit:]]{2}|[\x{10000}-\x{10ffff}]`)
 
-// tellsSurrogatesApart reports whether a pattern has a surrogate other than in the range of all of them.
+// tellsSurrogatesApart reports whether a pattern mentions specific surrogates. The full range \ud800-\udfff does not
+// count.
 func tellsSurrogatesApart(source string) bool {
 	if !strings.Contains(source, `\u`) && strings.IndexFunc(source, func(r rune) bool { return r > 0xffff }) < 0 {
 		return false

@@ -10,7 +10,7 @@ import (
 // digits is the base64 alphabet. Each digit of a VLQ holds 5 bits of the number.
 const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdef" + Continued
 
-// Continued are the digits that do not end a number.
+// Continued lists the VLQ digits that have the continuation bit set.
 const Continued = "ghijklmnopqrstuvwxyz0123456789+/"
 
 // Decode decodes the base64 VLQ fields of a segment.
