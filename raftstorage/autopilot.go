@@ -22,7 +22,7 @@ import (
 type autopilot struct {
 	*membership
 	changing sync.Mutex    // held while the configuration is changed
-	wake     chan struct{} // wakes its loop
+	wake     chan struct{} // wakes the loop in lead
 }
 
 // lead reconciles the cluster's members until ctx is done. It runs only on the leader.
@@ -75,7 +75,9 @@ func (a *autopilot) leadOnce(ctx context.Context) error {
 		a.supersede(replaced)
 		return nil
 	}
-	records, _, err := a.records() // before the configuration: a server is added there before it is recorded
+	// Read the records before the raft configuration. A server is added to the configuration first, so in this order a
+	// new server's record is never mistaken for a leftover.
+	records, _, err := a.records()
 	if err != nil {
 		return err
 	}
@@ -96,12 +98,12 @@ func (a *autopilot) leadOnce(ctx context.Context) error {
 	return errors.Join(unnoted, a.promote(ctx, a.look(ctx, servers, records)))
 }
 
-// callCounts is how long a pulse counts as proof that its sender can reach this leader. Level 1 members send one every
-// 30 s.
+// callCounts is how long a pulse (a member's periodic status report) counts as proof that its sender can reach this
+// leader. Members at feature level 1 send a pulse only every 30 s.
 const callCounts = 2 * time.Minute
 
-// look collects the health of each server from its pulses. It queries a server directly if that sends no pulses, does
-// not follow this leader, or is eligible for promotion.
+// look collects the health of each server from its pulses (periodic status reports). A server is queried directly if it
+// sends no pulses, does not follow this leader, or is eligible for promotion.
 func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map[string]memberRecord) []candidate {
 	var asked []raft.Server
 	places := len(votersOf(servers)) < a.voterTarget()
@@ -112,7 +114,8 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 			asked = append(asked, server)
 		}
 	}
-	last, applied := a.raftNow().LastIndex(), a.db.Applied() // read first: entries added during the queries are not lag
+	// Read the indexes before the queries, so that entries added meanwhile do not count as lag.
+	last, applied := a.raftNow().LastIndex(), a.db.Applied()
 	infos, errs := a.askMembers(ctx, asked)
 	problems := map[string]error{}
 	for i, server := range asked {
@@ -133,7 +136,7 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 		if !known.follows.IsZero() {
 			c.contact = max(now.Sub(known.follows), 1)
 		}
-		if _, fresh := problems[id]; fresh { // an older pulse would overstate the lag
+		if _, fresh := problems[id]; fresh { // only for servers queried just now: an older report would overstate the lag
 			c.lag = last - min(last, known.said.Last)
 			c.behind = applied - min(applied, known.said.Applied)
 		}
@@ -176,7 +179,7 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	asked, _ := findServer(servers, next)
 	r := a.raftNow()
 	if !ok || r == nil || server != asked || server.Suffrage == raft.Voter {
-		return nil // its address changed after the voters checked it
+		return nil // the server's configuration changed after the voters checked it
 	}
 	if err := r.AddVoter(server.ID, server.Address, 0, a.timing.change).Error(); err != nil {
 		return changeError("promote server "+next, err)
@@ -222,7 +225,7 @@ func (ms *membership) serveReach(ctx context.Context, _ peer.Identity, in reachR
 	return struct{}{}, nil
 }
 
-// reachFrom has a member, which may be this one, call a server.
+// reachFrom asks a member, possibly this node, to check that it can connect to the server named in the request.
 func (a *autopilot) reachFrom(ctx context.Context, from raft.Server, in reachRequest) error {
 	if from.ID == a.id() {
 		_, err := a.serveReach(ctx, peer.Identity{}, in)
@@ -231,7 +234,8 @@ func (a *autopilot) reachFrom(ctx context.Context, from raft.Server, in reachReq
 	return a.call(ctx, a.whereIs(from), "reach", in, nil)
 }
 
-// reached has every voter call a server at its configured address. It describes the first failure, or returns "".
+// reached asks every voter to connect to the given server at its configured address. It returns a description of the
+// first failure, or "" if all succeed.
 func (a *autopilot) reached(ctx context.Context, servers []raft.Server, id string, candidates []candidate) string {
 	target, ok := findServer(servers, id)
 	if !ok {

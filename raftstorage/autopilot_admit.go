@@ -69,7 +69,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 				"one first if it is gone (dgate-cli cluster remove %s), or set advertise", joiner.ID, joiner.Address, other.ID, other.ID)
 		case g.ID != joiner.ID:
 			return resource.Errorf(resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise", joiner.ID, joiner.Address, g.ID)
-		case a.whereIs(other) != joiner.Address: // it has moved, and the configuration is stale
+		case a.whereIs(other) != joiner.Address: // the other member has moved, and the configuration is stale
 			if err := a.moveServer(string(other.ID), a.whereIs(other)); err != nil {
 				return err
 			}

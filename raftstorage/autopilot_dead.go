@@ -8,18 +8,20 @@ import (
 	"go.uber.org/zap"
 )
 
-// serverHealth is the input to dead server removal.
+// serverHealth holds the facts that decide whether a server is removed as dead.
 type serverHealth struct {
 	id      string
 	voter   bool
 	edge    bool
 	healthy bool
-	silent  time.Duration // how long this leader has had no response from it
+	silent  time.Duration // how long the server has not responded to this leader
 }
 
-// dead returns the ID of a server to remove, or "". Automatic removal is stricter than an operator's: a voter is
-// removed only if a spare can replace it, at least three healthy servers can vote afterward, and the remaining voters
-// have a healthy quorum meanwhile. Non-voters get a longer timeout, because nothing depends on them.
+// dead returns the ID of a server to remove, or "". Non-voters get a longer timeout, because nothing depends on them.
+//
+// Automatic removal is stricter than manual removal. A voter is removed only if a healthy non-voter can replace it. In
+// addition, the remaining voters must have a healthy quorum, and at least three healthy servers must be eligible to
+// vote.
 func dead(servers []serverHealth, afterVoter, afterOther time.Duration) string {
 	voters, healthy, spares := 0, 0, 0
 	for _, p := range servers {

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// upsert updates a server's member record and address. It runs only on the leader. If the sending process is no longer
-// that member, replaced gives the reason.
+// upsert updates a server's member record and address. It runs only on the leader. If the process that sent g may no
+// longer use its server ID, replaced gives the reason.
 func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, err error) {
 	records, _, err := a.records()
 	if err != nil {
@@ -72,7 +72,8 @@ func recordOf(g nodeInfo, before memberRecord) memberRecord {
 	return next
 }
 
-// copied returns the message for a process that another one has replaced as server id.
+// copied returns the error message for a process that has lost its server ID to another process, which runs on a copy
+// of the data directory.
 func copied(id string) string {
 	return "another process with a copy of this data directory is server " + id + " now: delete the data directory of this one"
 }
@@ -120,7 +121,7 @@ func (a *autopilot) moveServer(id, address string) error {
 	if err := a.writeAddress(server, address); err != nil {
 		return err
 	}
-	return a.moveServer(string(other.ID), now) // ends at a server whose address is up to date
+	return a.moveServer(string(other.ID), now) // the recursion ends at a server whose address is up to date
 }
 
 // placeholder is appended to a server ID to form a temporary unique address. It is never dialed, because servers are

@@ -17,7 +17,7 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	if !a.leads() {
 		return nil, notLeader()
 	}
-	a.changing.Lock() // held throughout: two removals can each be safe but not both
+	a.changing.Lock() // held throughout, because two individually safe removals can together lose quorum
 	defer a.changing.Unlock()
 	servers := a.servers()
 	server, err := a.findMember(servers, in.ID)
@@ -39,8 +39,9 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	a.log().Info("a server was removed from the cluster", zap.String("server", string(server.ID)))
 	told, cancel := context.WithTimeout(ctx, a.timing.ask)
 	defer cancel()
-	_ = a.call(told, a.whereIs(server), "removed", nil, nil) // best effort: its next pulse tells it too
-	wake(a.wake)                                             // a spare may become a voter
+	// This call is best effort: the server also learns of its removal when it next reports to the leader.
+	_ = a.call(told, a.whereIs(server), "removed", nil, nil)
+	wake(a.wake) // a non-voter may now be promoted
 	return struct{}{}, nil
 }
 
@@ -83,8 +84,8 @@ func (a *autopilot) serveTransfer(_ context.Context, _ peer.Identity, in removal
 	return struct{}{}, a.handOver(in.ID)
 }
 
-// handOver transfers leadership to a server, or to the most up-to-date one if to is "". It returns when the transfer
-// completes or times out.
+// handOver transfers leadership to the server with the given ID or name. An empty string selects the most up-to-date
+// voter. handOver returns when the transfer completes or times out.
 func (a *autopilot) handOver(to string) error {
 	r := a.raftNow()
 	if r == nil {

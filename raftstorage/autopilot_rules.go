@@ -21,19 +21,20 @@ const (
 // candidate is what the leader knows about a server of the configuration.
 type candidate struct {
 	id      string
-	voter   bool          // in the configuration
+	voter   bool          // the raft configuration lists the server as a voter
 	edge    bool          // configured never to vote
-	contact time.Duration // how long it has followed this leader without a gap; 0 if it does not
-	lag     uint64        // entries that it is behind the leader's log
-	dialled bool          // it has reached the leader at the address that the leader advertises
-	level   int           // the highest feature level that it supports
-	apart   string        // why it is running but unreachable, or ""
-	storage string        // its storage error, or ""
-	behind  uint64        // how far its applied index trails the leader's
-	reach   string        // which voter cannot reach it, and why; "" if all can; or notAsked
+	contact time.Duration // duration of uninterrupted contact with this leader; 0 if not following
+	lag     uint64        // number of entries by which the server's log trails the leader's
+	dialled bool          // the server has reached the leader at the leader's advertised address
+	level   int           // the highest feature level that the server supports
+	apart   string        // why the server is unreachable although it is running, or ""
+	storage string        // the server's storage error, or ""
+	behind  uint64        // how far the server's applied index trails the leader's
+	// reach says why a voter cannot connect to the server. It is "" if all voters can, and notAsked before the check.
+	reach string
 }
 
-// notAsked is the reach of a candidate that the voters have not checked.
+// notAsked is the value of candidate.reach until the voters have tried to connect to the candidate.
 const notAsked = "the voters have not tried to reach it yet"
 
 // problem says why a non-voter is not promoted, or "".
@@ -67,8 +68,8 @@ func (c candidate) problemBut(level int, steady time.Duration) string {
 // spareProblem is the status of a non-voter that is not promoted because there are enough voters.
 func spareProblem(voters int) string { return fmt.Sprintf("spare: %d voters are enough", voters) }
 
-// promotion returns the ID of the next server to promote, or "", and the reason that each other non-voter, including
-// spares, is not promoted. Servers are promoted one at a time.
+// promotion picks the next server to promote; next is "" if there is none. Servers are promoted one at a time. problems
+// explains, by server ID, why the other non-voters are not promoted.
 func promotion(servers []candidate, target, level int, steady time.Duration) (next string, problems map[string]string) {
 	problems = map[string]string{}
 	voters := countVoters(servers)
@@ -84,7 +85,7 @@ func promotion(servers []candidate, target, level int, steady time.Duration) (ne
 		case voters >= target && (problem == "" || problem == notAsked):
 			problems[c.id] = spareProblem(voters)
 		case problem == "":
-			problems[c.id] = "" // its turn comes next
+			problems[c.id] = "" // eligible, but only one server is promoted per pass
 		default:
 			problems[c.id] = problem
 		}

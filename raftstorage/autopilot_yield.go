@@ -11,21 +11,23 @@ import (
 	"go.uber.org/zap"
 )
 
-// Raft needs only the connections that the leader opens. Followers forward writes over their own, so a leader whose port
-// is blocked would keep leading while all their writes fail.
+// Raft needs only the connections that the leader opens. Followers forward writes over connections that they open
+// themselves, so a leader whose port is blocked would keep leading while all their writes fail.
 
-// missedPulses is how many pulses must be missing before a connection counts as broken.
+// missedPulses is how many periodic status reports must be missed before a connection counts as broken.
 const missedPulses = 3
 
-// connectivity counts the members that could write if a server led, including that server.
+// connectivity counts the voters and members that could submit writes if a given server were the leader. The counts
+// include that server.
 type connectivity struct{ voters, members int }
 
 func (c connectivity) exceeds(other connectivity) bool {
 	return cmp.Or(cmp.Compare(c.voters, other.voters), cmp.Compare(c.members, other.members)) > 0
 }
 
-// yieldIfUnreachable transfers leadership when followers cannot call this leader, and another voter is better connected.
-// Every transfer is a strict improvement, so a follower that can call no server causes none.
+// yieldIfUnreachable transfers leadership when followers cannot call this leader, and another voter is better
+// connected. The new leader must be strictly better connected, so a follower that cannot call any server never causes a
+// transfer.
 func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 	for sleep(ctx, a.timing.lead) {
 		servers := a.servers()
@@ -49,8 +51,8 @@ func (a *autopilot) followsWithoutPulse(server raft.Server) bool {
 	return server.ID != a.id() && !c.follows.IsZero() && min(time.Since(c.follows), time.Since(c.called)) > missedPulses*a.timing.pulse
 }
 
-// bestConnected returns the voter that has working connections in both directions with the most members, and with a
-// quorum. This leader wins a tie.
+// bestConnected returns the voter with the most working two-way connections. Only voters that are connected to a quorum
+// qualify, and this leader wins a tie.
 func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) raft.Server {
 	reaches := a.probeLinks(ctx, servers)
 	count := func(voter raft.ServerID) (c connectivity) {
@@ -74,10 +76,10 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 	return best
 }
 
-// link is one direction between two servers.
+// link is a directed connection from one server to another.
 type link struct{ from, to raft.ServerID }
 
-// probeLinks has the voters and all other members call each other.
+// probeLinks tests both directions between each voter and every other member, and reports which links work.
 func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[link]bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*a.timing.ask)
 	defer cancel()

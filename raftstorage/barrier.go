@@ -59,9 +59,9 @@ func (s *store) serveBarrier(ctx context.Context, _ peer.Identity, _ *http.Reque
 	return agreed{Index: index}, err
 }
 
-// readIndex returns an index that covers everything committed before the call, once this leader has applied it. A
-// standalone node appends a barrier entry, which also proves that its disk works; others confirm their leadership with
-// a quorum.
+// readIndex returns an index that covers everything committed before the call, and waits until this leader has applied
+// it. A standalone node appends a barrier entry, which also proves that its disk works. A cluster member instead
+// confirms its leadership with a quorum.
 func (m *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	if !m.networked {
 		if err := m.barrier(ctx); err != nil {
@@ -119,7 +119,8 @@ func (m *raftNode) barrier(ctx context.Context) error {
 		deadline = time.Now().Add(m.s.cfg.timing.propose)
 	}
 	applied := make(chan error, 1)
-	// Raft's timeout covers only enqueuing the barrier. We must bound the rest, which can hang on a failing disk.
+	// Raft's timeout covers only enqueuing the barrier. We must bound the wait for the result, which can hang on a
+	// failing disk.
 	var future raft.Future
 	if !m.asks(func() { future = m.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
 		return raft.ErrNotLeader

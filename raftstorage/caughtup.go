@@ -13,9 +13,11 @@ import (
 
 var errNotJoined = errors.New("this node has not joined its cluster yet")
 
-// CaughtUp returns nil if this node has caught up with its cluster at least once, in this process or an earlier
-// one. Until then its state is empty, or an early part of the log that may have credentials revoked long ago. While
-// there is a leader to catch up with, it waits until ctx is done. The index is where this process caught up, or 0.
+// CaughtUp returns a nil error if this node has caught up with its cluster at least once, in this process or an earlier
+// one. Until then, the state is empty or outdated, and may contain credentials that were revoked long ago.
+//
+// If a leader is known, CaughtUp waits until the node catches up or ctx is done. index is the log index at which this
+// process caught up, or 0 if it did not need to.
 func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	s, err := n.current()
 	if err != nil {
@@ -23,7 +25,8 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	}
 	if !s.partial.Load() {
 		if c := s.cluster.Load(); c != nil && len(c.Join) > 0 && s.membership.untouched() {
-			return 0, errNotJoined // it ran standalone before, and drops that empty store when it reaches the cluster
+			// The node ran standalone before, and will discard its empty store when it reaches the cluster.
+			return 0, errNotJoined
 		}
 		return s.completed.Load(), nil
 	}
@@ -48,7 +51,8 @@ func (s *store) findPartial(c *Cluster) error {
 	return nil
 }
 
-// markPartial records that the state is not the cluster's yet. A full disk must not keep the store from opening.
+// markPartial records that the state has not caught up with the cluster yet. It ignores a full disk, which must not
+// keep the store from opening.
 func (d *data) markPartial() error {
 	d.partial.Store(true)
 	if err := atomicfile.Write(d.cfg.path(partialFile), nil, !d.cfg.Memory); err != nil && !state.NoSpace(err) {
@@ -57,7 +61,7 @@ func (d *data) markPartial() error {
 	return nil
 }
 
-// completeLater clears the markPartial marker in the background once the state has caught up.
+// completeLater waits in the background for the state to catch up, and then removes the marker that markPartial wrote.
 func (s *store) completeLater() {
 	if !s.partial.Load() {
 		return

@@ -136,25 +136,25 @@ type Member struct {
 	Leader bool
 	// Self is true for the node that produced the list.
 	Self bool
-	// Reachable is true if it responded within a second as a member of this cluster.
+	// Reachable is true if the member responded within a second as a member of this cluster.
 	Reachable bool
-	// Cluster is the ID of its cluster if that differs from ours, otherwise "".
+	// Cluster is the member's cluster ID if it differs from this node's, and otherwise "".
 	Cluster string
-	// Version is its program version, and Level the highest feature level that it supports.
+	// Version is the member's program version, and Level is the highest feature level that it supports.
 	Version string
 	Level   int
-	// Applied is its applied index, Lag how far that trails the leader's, and Hash its state hash.
+	// Applied is the member's applied index, and Lag is how far it trails the leader. Hash is the member's state hash.
 	Applied uint64
 	Lag     uint64
 	Hash    string
-	// LastContact is how long ago it heard from the leader.
+	// LastContact is how long ago the member heard from the leader.
 	LastContact time.Duration
-	// Storage is "ok" or its storage error.
+	// Storage is "ok" or the member's storage error.
 	Storage string
-	// Apart explains why a running member is unreachable, or is "": it and this node reject each other's credentials,
-	// or it can dial out but cannot be dialed. Such a member is not lost.
+	// Apart explains why the member is unreachable although it is running, or is "". Either the member and this node
+	// reject each other's credentials, or the member can dial out but cannot be dialed. Such a member is not lost.
 	Apart string
-	// Problem says why it is not reachable, not promoted or superseded, or is "".
+	// Problem explains why the member is unreachable, has not been promoted, or was superseded. Otherwise it is "".
 	Problem string
 }
 

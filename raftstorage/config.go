@@ -30,11 +30,12 @@ type Config struct {
 	// Logger returns the logger. It is called for every message, so that a node that outlives a config reload uses the
 	// new one. Default: no logging.
 	Logger func() *zap.Logger
-	// Applied, if set, is called with the time that each batch of entries took to apply. It blocks raft.
+	// Applied, if set, is called with the time that each batch of entries took to apply. Raft applies nothing more
+	// until the call returns.
 	Applied func(took time.Duration)
 	// Told holds the handlers for [Node.Tell] messages, by subject. They may be called concurrently.
 	Told map[string]func(from string, message []byte) error
-	// Asked responds to another member's [Node.Ask], by its subject. Both the question and the result are JSON.
+	// Asked holds the handlers for [Node.Ask] requests, by subject. Both the question and the result are sent as JSON.
 	Asked map[string]func(ctx context.Context, question []byte) (any, error)
 	// SnapshotEntries is the number of log entries between snapshots. Default: 8,192.
 	SnapshotEntries uint64
@@ -62,14 +63,14 @@ type Config struct {
 
 // timing holds the durations that tests shorten.
 type timing struct {
-	open        time.Duration // an Open as a whole
-	catchUp     time.Duration // how long an Open waits for the state to be as new as the log
+	open        time.Duration // overall timeout of Open
+	catchUp     time.Duration // how long Open waits for the state to catch up with the log
 	leaderWait  time.Duration // how long a proposal waits for a leader
-	propose     time.Duration // a proposal as a whole
+	propose     time.Duration // overall timeout of a proposal
 	drain       time.Duration // how long Close waits for running proposals
 	shutdown    time.Duration // how long Close waits for raft
-	snapshotGap time.Duration // minimum between size-triggered snapshots
-	retry       time.Duration // first pause after a failed write; doubles up to 100 times that
+	snapshotGap time.Duration // minimum interval between size-triggered snapshots
+	retry       time.Duration // initial backoff after a failed write; grows up to 100-fold
 	election    time.Duration // election timeout
 	joined      time.Duration // how long an Open waits for a cluster to admit this node
 	visible     time.Duration // how long a forwarded proposal waits to be applied here
@@ -114,7 +115,7 @@ const (
 	maxInFlightBytes = 64 << 20
 )
 
-// Bounds of the log that a snapshot leaves behind, for followers to catch up from.
+// Limits on how much of the log is kept after a snapshot, so that lagging followers can catch up.
 const (
 	trailingBytes = 64 << 20
 	minTrailing   = 256
@@ -131,7 +132,7 @@ const (
 	clusterIDFile  = "cluster-id"
 	joiningFile    = "joining"     // exists while a node without a log waits to be admitted
 	partialFile    = "catching-up" // exists until a joining node has caught up
-	rebuildingFile = "rebuilding"  // exists until a lost state is as new as it was
+	rebuildingFile = "rebuilding"  // exists until a lost state has been fully rebuilt
 )
 
 func (c Config) withDefaults() Config {

@@ -63,7 +63,7 @@ func samePlace(a, b *Cluster) bool {
 	return a.Listen == b.Listen && a.Advertise == b.Advertise && a.Name == b.Name
 }
 
-// open opens the port for c, or reuses the previous one.
+// open opens the cluster port for c. It reuses the previous port if the listen address and cluster name are unchanged.
 func (s *store) open(c *Cluster, old *Cluster, was place) (p place, err error) {
 	if c == nil {
 		return place{}, nil
@@ -127,7 +127,7 @@ func (s *store) change(c *Cluster) error {
 	next, err := s.open(c, old, was)
 	gone := false
 	if err != nil && was.port != nil && c != nil && portOf(was.port.Addr().String()) == portOf(c.Listen) {
-		// We still hold that port ourselves.
+		// Our old listener still holds the port number, so close it and try again.
 		if err := s.stopMember(); err != nil {
 			return err
 		}
@@ -224,8 +224,8 @@ func (s *store) startNetwork(c *Cluster) error {
 	return nil
 }
 
-// restart stops raft, runs between, and starts raft again, even if between fails. The files stay open; [store.retrying]
-// reads and writes the log meanwhile.
+// restart stops raft, calls the function between, and starts raft again even if that function fails. The files stay
+// open, so the function can access the log through [store.retrying].
 func (s *store) restart(between func() error) error {
 	if !s.lockConfiguring() {
 		return closedError()
@@ -255,7 +255,8 @@ func (s *store) broken(err error) {
 	s.standstill.Store(&why)
 }
 
-// revive retries starting raft in the background, without limit, if err has left it stopped.
+// revive restarts raft in the background if it is stopped, and retries until that succeeds. err is the failure that
+// stopped raft.
 func (s *store) revive(err error) {
 	if s.runs() || s.membership.isReplaced() {
 		return
@@ -316,6 +317,6 @@ func (s *store) reviveOnce() bool {
 const maxRevivePause = 5 * time.Second
 
 func portOf(listen string) string {
-	_, port, _ := net.SplitHostPort(listen) // checked before
+	_, port, _ := net.SplitHostPort(listen) // Cluster.check has validated the address
 	return port
 }

@@ -4,8 +4,8 @@ import (
 	"maps"
 )
 
-// confirmed maps each process of a server, by nonce, to the last applied index that it reported. A later process whose
-// log ends before that index runs on a stale copy of the data directory.
+// confirmed holds the last applied index that each process of one server has reported, keyed by the process's nonce. If
+// a later process has a log that ends before such an index, it is running on a stale copy of the data directory.
 type confirmed map[string]uint64
 
 // with returns c updated with a process's applied index. Nodes of the first release send no nonce, so their reports
@@ -30,8 +30,8 @@ func (c confirmed) with(nonce string, applied uint64) confirmed {
 	return c
 }
 
-// before returns the highest index applied by any other process. A process's own index says nothing about its
-// directory, because it advances while a pulse is in flight.
+// before returns the highest index applied by any process other than nonce. The process's own index is ignored: it can
+// advance while a status report is in flight, which would make the reported log look stale.
 func (c confirmed) before(nonce string) (last uint64) {
 	for other, index := range c {
 		if other != nonce {

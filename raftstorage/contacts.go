@@ -11,31 +11,31 @@ import (
 
 // contact is the latest information about a server. Promotion, removal, addressing and status are all based on it.
 type contact struct {
-	said    nodeInfo  // from its last pulse or hello response
+	said    nodeInfo  // the server's last status report (pulse or hello response)
 	address string    // last known address
 	at      time.Time // when address was observed
-	called  time.Time // when its last pulse came
-	from    string    // source host of its requests
+	called  time.Time // when the server's last pulse arrived
+	from    string    // source host of the server's requests
 	applied confirmed
-	level   int // feature level from its hello response
+	level   int // feature level from the server's hello response
 
-	follows time.Time // start of its uninterrupted contact with this leader, or zero
-	silent  time.Time // when it stopped responding to this leader, or zero
-	missed  bool      // it has been logged as unreachable
-	problem string    // why this leader does not promote it or cannot reach it
+	follows time.Time // start of uninterrupted contact with this leader, or zero
+	silent  time.Time // when the server stopped responding to this leader, or zero
+	missed  bool      // the server has been logged as unreachable
+	problem string    // why this leader does not promote the server or cannot reach it
 
-	echoed     time.Time // when it last responded to this server's pulse
-	failure    string    // why it has not for some time, or ""
-	failedTerm uint64    // the term in which it led then, or 0
+	echoed     time.Time // when the server last responded to this node's pulse
+	failure    string    // why this node's recent pulses to the server failed, or ""
+	failedTerm uint64    // raft term of the failure if the server was the leader, otherwise 0
 
-	refusal string // why it and this server reject each other's credentials
-	cluster string // its cluster ID, if that differs from ours
+	refusal string // why the server and this node reject each other's credentials
+	cluster string // the server's cluster ID, if it differs from ours
 }
 
 // contacts tracks every server that this node has heard of, including itself.
 type contacts struct {
 	self      func() raft.ServerID
-	addresses *wire.Addresses // where raft finds the others
+	addresses *wire.Addresses // the addresses that the raft transport dials
 
 	mu   sync.Mutex
 	byID map[string]*contact
@@ -66,7 +66,7 @@ func (t *contacts) of(id string) contact {
 	return contact{}
 }
 
-// said records a server's self-report.
+// said records the status that a server has reported about itself.
 func (t *contacts) said(g nodeInfo) {
 	self := string(t.self())
 	t.edit(g.ID, func(c *contact) {
@@ -95,7 +95,7 @@ func (t *contacts) located(id, address string, at time.Time) {
 	})
 }
 
-// pulse records a pulse, which proves that its sender can reach this server.
+// pulse records a periodic status report, which proves that its sender can reach this server.
 func (t *contacts) pulse(g nodeInfo) {
 	now := time.Now()
 	t.said(g)

@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// counter numbers commands and bounds those in flight.
+// counter generates command IDs and limits the number and size of commands in flight.
 type counter struct {
 	mu      sync.Mutex
 	last    uint64

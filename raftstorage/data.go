@@ -13,13 +13,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 )
 
-// data is a node's persistent storage: the raft log, snapshots, the state machine and the bootstrap pledge. It does no
-// networking.
+// data is a node's persistent storage: the raft log, snapshots, the state machine and the promises made during
+// bootstrap. It does no networking.
 type data struct {
 	cfg      Config
 	identity atomic.Pointer[raft.ServerID]
-	files    *disk.Log         // nil in memory
-	commit   *disk.CommitIndex // nil in memory
+	files    *disk.Log         // nil if Config.Memory is set
+	commit   *disk.CommitIndex // nil if Config.Memory is set
 	logs     raft.LogStore
 	stable   raft.StableStore
 	db       *state.DB
@@ -28,8 +28,8 @@ type data struct {
 	pledge   *form.Pledge
 	upkeep   upkeep
 
-	partial   atomic.Bool   // the state has never caught up with the cluster, or not since it was lost
-	completed atomic.Uint64 // the index at which it did, if in this process
+	partial   atomic.Bool   // the state is new or was lost, and has yet to catch up with the cluster
+	completed atomic.Uint64 // the index at which this process caught up, or 0
 
 	rebuilt string                 // why the state was rebuilt, or ""
 	behind  bool                   // the log had entries that the state did not have

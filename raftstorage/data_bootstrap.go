@@ -17,8 +17,8 @@ import (
 // currentTerm is the key under which raft keeps its term.
 var currentTerm = []byte("CurrentTerm")
 
-// bootstrap makes this node the only voter of a new cluster. Unlike raft's own function it also
-// completes one that was interrupted between its two writes.
+// bootstrap makes this node the only voter of a new cluster. Unlike raft.BootstrapCluster, it can complete a bootstrap
+// that was interrupted between writing the term and writing the first entry.
 func (d *data) bootstrap(address string) (raft.Configuration, error) {
 	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}}}
 	return alone, d.bootstrapAs(alone.Servers)
@@ -47,9 +47,9 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 	return nil
 }
 
-// checkClusterID compares the state's cluster ID with the cluster-id file, or writes the file. They may differ after a
-// recovery, which changes the ID: the file then has the ID that the secrets were sealed with, or the recovery is still
-// pending.
+// checkClusterID verifies that the cluster-id file matches the state's cluster ID, and writes the file if needed.
+// Because a recovery changes the ID, a mismatch is accepted in two cases: the file holds the ID that secrets were
+// encrypted with, or the recovery is still pending.
 func (d *data) checkClusterID() error {
 	id := d.db.ClusterID()
 	if d.files == nil || id == "" {
@@ -69,12 +69,12 @@ func (d *data) checkClusterID() error {
 	return d.keepClusterID()
 }
 
-// followClusterID updates the cluster-id file when the ID is first set or changes. It blocks raft, but most clusters do
-// this only once.
+// followClusterID updates the cluster-id file when the ID is first set or changes. The write blocks raft, but in most
+// clusters it happens only once.
 func (d *data) followClusterID() {
 	id := d.db.ClusterID()
 	if kept := d.keptID.Load(); id == "" || kept == nil || *kept == id {
-		return // nil: checkClusterID has not run yet
+		return // kept is nil until checkClusterID has run
 	}
 	if err := d.keepClusterID(); err != nil {
 		d.log().Error("failed to write the copy of the cluster ID; retrying at the next start", zap.Error(err))

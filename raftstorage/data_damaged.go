@@ -21,7 +21,7 @@ import (
 const (
 	// damagedDir is the name prefix of the directories that damaged files are moved to.
 	damagedDir = "damaged-"
-	// maxDamaged is how many such directories may exist before an operator must intervene.
+	// maxDamaged is how many directories of damaged files may exist before an operator must intervene.
 	maxDamaged = 3
 )
 
@@ -71,7 +71,8 @@ func (d *data) closeFiles() (err error) {
 	return err
 }
 
-// maySetAside returns nil if the open error err allows moving the files aside, and otherwise the error to report.
+// maySetAside decides whether the files may be moved aside after opening them failed with err. It returns nil if so,
+// and otherwise the error to report.
 func (d *data) maySetAside(c *Cluster, err error) error {
 	var damage *disk.DamageError
 	if !errors.As(err, &damage) || c == nil || len(c.Join) == 0 || passing(err) {
@@ -79,7 +80,7 @@ func (d *data) maySetAside(c *Cluster, err error) error {
 	}
 	id, read := os.ReadFile(d.cfg.path(clusterIDFile))
 	if read != nil || strings.TrimSpace(string(id)) == "" {
-		return err // it would not know which cluster to rejoin
+		return err // without the ID, the node would not know which cluster to rejoin
 	}
 	before, listed := filepath.Glob(d.cfg.path(damagedDir + "*"))
 	if listed != nil || len(before) >= maxDamaged {
@@ -103,7 +104,7 @@ func othersKnown(cfg Config) bool {
 	}
 	self, err := os.ReadFile(cfg.path(serverIDFile))
 	if err != nil {
-		return len(names) > 1 // one of them is this server
+		return len(names) > 1 // assume that one of the names is this server's
 	}
 	return slices.ContainsFunc(names, func(name string) bool { return name != strings.TrimSpace(string(self)) })
 }

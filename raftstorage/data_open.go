@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 )
 
-// openFiles opens a data directory: the log first, because its lock covers the whole directory, then the state, which
-// is brought up to the newest snapshot and the committed entries after it.
+// openFiles opens a data directory. It opens the log first, because the log's lock covers the whole directory. It then
+// opens the state, and updates it from the newest snapshot and the committed log entries.
 func (d *data) openFiles(c *Cluster) (err error) {
 	if d.files, err = disk.OpenLog(d.cfg.dir()); err != nil {
 		return err
@@ -107,8 +107,8 @@ func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 	})
 }
 
-// isFresh reports whether the directory is new. If only the log is missing, the state may be the last copy of the data,
-// so this fails before anything can open and discard it.
+// isFresh reports whether the directory is new. If only the log is missing, the state may be the last copy of the data.
+// isFresh then returns an error, because opening the state might discard it.
 func (d *data) isFresh() (bool, error) {
 	last, err := d.retrying.LastIndex()
 	if err != nil {
@@ -152,7 +152,7 @@ func (d *data) begin(c *Cluster, fresh bool) error {
 	case c.mayBegin() && d.pledge.Promises().Cluster() == "":
 		address := string(localAddress)
 		if c != nil && c.Advertise != "" {
-			address = c.Advertise // until the leader corrects it
+			address = c.Advertise // provisional; see correctAddress
 		}
 		_, err := d.bootstrap(address)
 		return errors.Join(err, atomicfile.Remove(path))
@@ -193,7 +193,7 @@ func (d *data) bringUp() error {
 	return disk.Damaged(errors.Join(append(problems, err)...))
 }
 
-// restore loads a snapshot into the state, unless the state is as new.
+// restore loads a snapshot into the state, unless the state already includes the snapshot's last entry.
 func (d *data) restore(meta *raft.SnapshotMeta) error {
 	header, err := d.snaps.Header(meta.ID)
 	if err != nil {

@@ -16,16 +16,17 @@ import (
 // A node never serves an older state than it has served before. It records the commit index before it applies an entry,
 // and replays the log up to that index when it opens, so it needs no leader after a power cut.
 
-// recordCommit ensures that a replay reaches index. A sole voter records nothing: its whole log is committed.
+// recordCommit durably records that index is committed, so that a replay after a crash reaches it. A sole voter records
+// nothing, because its whole log is committed.
 func (m *raftNode) recordCommit(index uint64) error {
 	if recorded, _ := m.s.commit.Get(); index <= recorded {
 		return nil
 	}
-	if m.s.raftNode.Load() == m { // before that, m.raft may not be set
+	if m.s.raftNode.Load() == m { // m.raft may be unset until m is stored in raftNode
 		if m.s.soleVoter(raft.Configuration{Servers: m.servers()}) {
 			return nil
 		}
-		index = max(index, m.raft.CommitIndex()) // one sync for all batches that are queued
+		index = max(index, m.raft.CommitIndex()) // lets one fsync cover all queued batches
 	}
 	return m.s.commit.Advance(index)
 }
@@ -65,18 +66,18 @@ func (d *data) replay() error {
 	committed = max(committed, recorded)
 	if err := d.applyLog(committed); err != nil {
 		d.log().Error("failed to apply the committed log entries", zap.Error(err))
-		return nil // raft delivers them again
+		return nil // raft delivers the entries again
 	}
 	d.behind = d.behind && recorded < last
-	// An earlier release has recorded nothing.
+	// Earlier releases did not write the commit index, so record at least the applied index.
 	if err := d.commit.Advance(d.db.Applied()); err != nil && !state.NoSpace(err) {
 		return err
 	}
 	return atomicfile.Remove(d.cfg.path(rebuildingFile))
 }
 
-// lastAsSoleVoter returns the last index up to last at which this server was the only voter, or 0. No other server can
-// have replaced the entries up to there.
+// lastAsSoleVoter returns the highest log index, at most last, at which this server was the only voter. It returns 0 if
+// there is none. Entries up to that index are committed, because no other server can have overwritten them.
 func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 	snaps, err := d.snaps.List()
 	if err != nil {
@@ -108,7 +109,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 	return index, nil
 }
 
-// applyLog applies the entries up to last that raft would deliver.
+// applyLog applies the command and configuration entries up to the index last. Like raft, it skips other entry types.
 func (d *data) applyLog(last uint64) error {
 	var batch []state.Entry
 	for i := max(d.db.Applied(), d.upkeep.snapshotIndex.Load()) + 1; i <= last; i++ {
@@ -122,7 +123,8 @@ func (d *data) applyLog(last uint64) error {
 		if len(batch) == 0 || len(batch) < fillBatch && i < last {
 			continue
 		}
-		if err := d.db.Apply(batch)[len(batch)-1].Err; isLocal(err) { // such an error fails all later entries, too
+		// Checking the last outcome is enough, because a local error fails all later entries too.
+		if err := d.db.Apply(batch)[len(batch)-1].Err; isLocal(err) {
 			return err
 		}
 		batch = nil
@@ -130,7 +132,7 @@ func (d *data) applyLog(last uint64) error {
 	return nil
 }
 
-// has reports whether a marker file may exist.
+// has reports whether the named marker file exists. If that cannot be determined, it returns true.
 func (d *data) has(name string) bool {
 	_, err := os.Stat(d.cfg.path(name))
 	return !errors.Is(err, os.ErrNotExist)

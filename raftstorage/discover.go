@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// DefaultPort is the port of entries of the join list that name none.
+// DefaultPort is used for join addresses that have no port.
 const DefaultPort = "7373"
 
 // resolver is the part of [net.Resolver] that finds members.

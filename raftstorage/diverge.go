@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// compareStates compares hash with db's hash at index. It reports whether db has one, and describes the difference, if
-// any.
+// compareStates compares hash with db's hash at index. compared is false if db has no hash for that index. diverged
+// describes a mismatch, or is "".
 func compareStates(db *state.DB, index uint64, hash string) (compared bool, diverged string) {
 	ours, ok := db.HashAt(index)
 	if !ok || ours == hash {
@@ -96,7 +96,7 @@ func (s *store) resync(ctx context.Context) error {
 	if header.Index < s.db.Applied() {
 		return fmt.Errorf("copy the state: the copy is at index %d, but this node is at index %d", header.Index, s.db.Applied())
 	}
-	// The committed log must not end before the state does.
+	// Wait for the local commit index to reach the copy's index, because the state must never be ahead of the log.
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("the log does not catch up"))
 	defer cancel()
 	if err := until(ctx, func() bool { return s.raftNode.Load().raft.CommitIndex() >= header.Index }); err != nil {

@@ -21,8 +21,8 @@ var _ raft.BatchingFSM = (*fsm)(nil)
 func (f *fsm) Apply(entry *raft.Log) any { return f.ApplyBatch([]*raft.Log{entry})[0] }
 
 // ApplyBatch implements raft.BatchingFSM. It blocks until the batch is applied, the state halts, or raft shuts down,
-// because raft never redelivers an entry. During shutdown raft delivers some queued batches and skips others, so none
-// is applied from then on: it would leave a permanent gap in the state.
+// because raft never redelivers an entry. During shutdown raft delivers some queued batches and skips others, so
+// nothing is applied once shutdown begins. Applying only some batches would leave a permanent gap in the state.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	entries := make([]state.Entry, len(logs))
 	for i, l := range logs {
@@ -96,7 +96,8 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err == nil {
 		f.m.s.upkeep.snapshotTaken(f.m.s.db.Applied())
 		f.m.s.followClusterID()
-		// The snapshot is durable already. The commit index only reveals if it is lost later.
+		// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
+		// detected.
 		if err := f.m.s.commit.Advance(f.m.s.db.Applied()); err != nil {
 			f.m.s.log().Warn("failed to record an installed snapshot", zap.Error(err))
 		}

@@ -13,9 +13,9 @@ import (
 // fillBatch is the batch size for applying skipped entries.
 const fillBatch = 64
 
-// fill applies any commands between the applied index and before, which are committed because the later entry is. Gaps
-// are normal, as raft does not deliver its internal entries; but a skipped command would make this node diverge
-// permanently.
+// fill applies any commands that raft skipped between the applied index and the given index. These commands are
+// committed, because a later entry is. Gaps are normal, since raft does not deliver its internal entries, but a skipped
+// command would make this node diverge permanently.
 func (f *fsm) fill(before uint64) error {
 	db := f.m.s.db
 	if db.Halted() != nil {
@@ -46,7 +46,8 @@ func (f *fsm) fill(before uint64) error {
 	return f.applyMissing(missing)
 }
 
-// covered returns the last index of an applied snapshot that covers index, which is missing from the log.
+// covered handles an entry that is missing from the log. If the newest snapshot includes the entry and has been
+// applied, covered returns the snapshot's last index. Otherwise it returns an error.
 func (f *fsm) covered(index uint64) (uint64, error) {
 	snaps, err := f.m.s.snaps.List()
 	if err != nil {

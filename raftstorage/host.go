@@ -14,7 +14,7 @@ func (s *store) clusterConfig() *Cluster { return s.cluster.Load() }
 // raftNode's goroutines.
 func (s *store) later(job func()) { s.wg.Go(job) }
 
-// retire stops raft and the port for good, while the node goes on serving what it has.
+// retire permanently stops raft and closes the cluster port. The node keeps serving its last state.
 func (s *store) retire() {
 	if !s.lockConfiguring() {
 		return
@@ -34,7 +34,8 @@ func (s *store) retire() {
 	s.place = place{}
 }
 
-// lockConfiguring locks configuring. It returns false if the store is closed, as close never unlocks it.
+// lockConfiguring acquires s.configuring, or returns false if the store is closed. It polls because close never
+// releases that mutex.
 func (s *store) lockConfiguring() bool {
 	for !s.configuring.TryLock() {
 		select {
@@ -72,7 +73,7 @@ func (s *store) standsStill() string {
 // yieldLocks releases this node's locks before it leaves the cluster.
 func (s *store) yieldLocks(ctx context.Context) { s.locks.Yield(ctx) }
 
-// refused logs, rate-limited, a raft connection from a server of another cluster.
+// refused logs that a raft connection from another cluster was rejected. The message is rate-limited.
 func (s *store) refused(err error) {
 	if _, ok := s.strangers.pass(""); !ok {
 		return

@@ -13,9 +13,9 @@ import (
 // leader identifies the current leader as this node sees it. The zero value means that none is known.
 type leader struct {
 	self    bool
-	term    uint64 // set only if self
+	term    uint64 // set only if this node is the leader
 	id      raft.ServerID
-	address string // "" if self
+	address string // empty if this node is the leader
 }
 
 func (l leader) known() bool { return l.self || l.id != "" }
@@ -107,7 +107,7 @@ func (l *leadership) whileLeading(ctx context.Context, of leader) (context.Conte
 	return ctx, func() { cancel(nil) }
 }
 
-// other waits up to atMost for the leader to change from than.
+// other waits until the current leader differs from the given one, atMost has passed, or ctx is done.
 func (l *leadership) other(ctx context.Context, than leader, atMost time.Duration) {
 	now, changed := l.get()
 	if now != than {

@@ -8,10 +8,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// Compatibility with level 1 members. Delete this file when level 1 is no longer supported.
+// This file provides compatibility with members at feature level 1. Delete this file when level 1 is no longer
+// supported.
 
-// comparison is a level 1 member's request to compare its state hash at an index with the leader's. Newer members use
-// the pulse.
+// comparison asks the leader to compare its state hash at Index with Hash. Only members at feature level 1 send it;
+// newer members include the hash in their periodic status report.
 type comparison struct {
 	Index uint64 `json:"index"`
 	Hash  string `json:"hash"`
@@ -29,15 +30,15 @@ func (s *store) serveCompare(_ context.Context, _ peer.Identity, theirs comparis
 	return verdict{diverged, !compared}, nil
 }
 
-// levelBeats is the level at which sessions are renewed by rewriting their records. Level 1 members send keepalive RPCs
-// instead, and a level 1 leader expires sessions that send none. So while such a member exists, nodes do both and do
-// not expire sessions that have no beat.
+// levelBeats is the feature level from which lock sessions are renewed by rewriting their records. Level 1 members send
+// keepalive RPCs instead, and a level 1 leader expires sessions without them. While the cluster has such a member,
+// nodes renew in both ways, and do not expire sessions whose record has no Beat counter.
 const levelBeats = 2
 
 // Calls reports whether any member still renews its session with keepalive RPCs.
 func (g storeLocks) Calls() bool { return !g.s.membership.understood(levelBeats) }
 
-// KeepAlive calls the leader.
+// KeepAlive renews a lock session with a keepalive RPC to the leader.
 func (g storeLocks) KeepAlive(ctx context.Context, session string) error {
 	return g.s.rpc.callLeader(ctx, "keepalive", keepAliveRequest{session}, nil)
 }

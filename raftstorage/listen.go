@@ -51,7 +51,7 @@ func advertise(c *Cluster, listening net.Addr) (string, error) {
 			host, port = h, p
 		}
 	}
-	configured, _, _ := net.SplitHostPort(c.Listen) // checked before
+	configured, _, _ := net.SplitHostPort(c.Listen) // Cluster.check has validated the address
 	switch ip := net.ParseIP(host); {
 	case ip != nil && ip.IsUnspecified() && given:
 		return "", fmt.Errorf("cluster: advertise %s is not an address that others can reach", c.Advertise)
@@ -65,7 +65,7 @@ func advertise(c *Cluster, listening net.Addr) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// ownAddress is the first address of this machine that others may reach, IPv4 before IPv6.
+// ownAddress returns the first global unicast address of this machine, preferring IPv4 to IPv6.
 func ownAddress() (string, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {

@@ -39,8 +39,8 @@ func (n *Node) TryLock(ctx context.Context, name string) (*Lock, error) {
 // that slot or one that sorts before it. Slots are compared as strings; RFC 3339 times in UTC, truncated to the job's
 // period, work well.
 //
-// After an error the slot may have been assigned to this caller anyway, and then no node runs it, so the next slot must
-// make up for essential work. Codes: no_leader, outcome_unknown, bad_request.
+// After an error, the slot may have been assigned to this caller anyway. No node runs the job then, so the next run
+// must make up for essential work. The error codes are no_leader, outcome_unknown and bad_request.
 func (n *Node) Once(ctx context.Context, job, slot string) (bool, error) {
 	s, err := n.current()
 	if err != nil {

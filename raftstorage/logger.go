@@ -13,10 +13,10 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// logger passes raft's warnings and errors to zap, the routine ones at level DEBUG. A message about the same server,
-// or about none, appears at most every 10 s, with the number of omitted repetitions.
+// logger passes raft's warnings and errors to zap, and lowers routine messages to level DEBUG. Each combination of
+// message and server is logged at most every 10 s, with the number of suppressed repetitions.
 type logger struct {
-	hclog.Logger // the null logger, for the lower levels and the methods that raft does not call
+	hclog.Logger // a null logger, which handles levels below WARN and unused methods
 
 	to    func() *zap.Logger
 	name  string
@@ -52,8 +52,8 @@ var routine = []string{
 	"failed to start pipeline replication to",
 	"failed to decode incoming command", // the connection broke
 	"failed to flush response",
-	"appendEntries rejected, sending older logs", // to a lagging follower
-	"failed to get previous log",                 // on a lagging follower; see nudges
+	"appendEntries rejected, sending older logs", // logged by the leader for a lagging follower
+	"failed to get previous log",                 // logged by a lagging follower; see nudge.go
 	"previous log term mis-match",
 	"clearing log suffix",
 	"skipping application of old log",
@@ -87,7 +87,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	entry.Write(fields(args)...)
 }
 
-// errorIn is the error that a message is about, or nil.
+// errorIn returns the first error among a log message's arguments, or nil.
 func errorIn(args []any) error {
 	for _, arg := range args {
 		if err, ok := arg.(error); ok {
@@ -97,7 +97,7 @@ func errorIn(args []any) error {
 	return nil
 }
 
-// about is the server that a message is about: raft names it first.
+// about returns the server that a log message concerns, or "". Raft passes the server as the first key-value pair.
 func about(args []any) string {
 	if len(args) < 2 {
 		return ""
@@ -152,11 +152,11 @@ func (l *logger) Named(name string) hclog.Logger {
 type silence struct {
 	mu    sync.Mutex
 	since map[string]time.Time
-	count map[string]int // suppressed since then
+	count map[string]int // repetitions suppressed since each message was last logged
 }
 
 const (
-	// silent is how long a message that was logged is not repeated.
+	// silent is the minimum interval between repetitions of a log message.
 	silent = 10 * time.Second
 	// silences bounds the number of distinct messages tracked.
 	silences = 256

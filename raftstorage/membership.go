@@ -25,15 +25,17 @@ type memberTiming struct {
 	ask       time.Duration // timeout of one query to another server
 	joinFirst time.Duration // initial join backoff; doubles
 	joinMost  time.Duration // maximum join backoff
-	pulse     time.Duration // between two pulses
-	lead      time.Duration // between the leader's reconciliation passes
-	steady    time.Duration // of contact before a server is promoted
-	silent    time.Duration // before an unresponsive server is logged
-	change    time.Duration // a change of the configuration
-	autopilot time.Duration // between checks for dead servers
-	alone     time.Duration // after the start, before silent peers count as down; their names may not resolve at first
-	deadVoter time.Duration // before an unresponsive voter is removed
-	deadEdge  time.Duration // the same for non-voters
+	pulse     time.Duration // interval between a member's status reports
+	lead      time.Duration // interval between the leader's reconciliation passes
+	steady    time.Duration // uninterrupted contact required before a server is promoted
+	silent    time.Duration // delay before an unresponsive server is logged
+	change    time.Duration // timeout of a raft configuration change
+	autopilot time.Duration // interval between checks for dead servers
+	// alone is the grace period after startup before unresponsive peers count as down. Their names may not resolve at
+	// first.
+	alone     time.Duration
+	deadVoter time.Duration // delay before an unresponsive voter is removed
+	deadEdge  time.Duration // delay before an unresponsive non-voter is removed
 }
 
 func defaultMemberTiming() memberTiming {
@@ -58,13 +60,13 @@ type host interface {
 	call(ctx context.Context, address, method string, in, out any) error
 	callLeader(ctx context.Context, method string, in, out any) error
 
-	later(job func())                   // for jobs that restart raft and so cannot run in its goroutines
-	restart(between func() error) error // stops raft meanwhile
+	later(job func())                   // runs a job that restarts raft, outside raft's goroutines
+	restart(between func() error) error // calls between while raft is stopped
 	bootstrapAs(servers []raft.Server) error
 	dropCluster(joining string) error
 	finishRecovery(context.Context) error
-	compared(ctx context.Context, diverged string) // with the state of the leader
-	retire()                                       // ends raft for good, while the node goes on serving what it has
+	compared(ctx context.Context, diverged string) // handles the result of a state comparison with the leader
+	retire()                                       // stops raft permanently; the last state is still served
 }
 
 // membership tracks the members of the cluster, including this node, and handles joining and leaving. It lives as long
@@ -73,7 +75,7 @@ type membership struct {
 	host
 	db        *state.DB
 	leading   *leadership
-	addresses *wire.Addresses // where raft finds the others
+	addresses *wire.Addresses // the addresses that the raft transport dials
 	pledge    *form.Pledge
 	former    *form.Bootstrapper
 	contacts  *contacts
@@ -93,7 +95,7 @@ type membership struct {
 	removed   bool
 	confirmed bool   // a leader has confirmed membership since this process started
 	replaced  string // why this process was superseded, or ""
-	doubted   bool   // the last response reported it as superseded; see heard
+	doubted   bool   // the last pulse response said that this process was superseded; see heard
 	told      string // the problem that the leader reports for this server
 }
 
@@ -127,7 +129,8 @@ func (ms *membership) methods() map[string]method {
 	return all
 }
 
-// forAll reports whether servers of other clusters may call a method, which is how they discover the mismatch.
+// forAll reports whether servers of other clusters may call the named method. These methods let a caller discover that
+// it is in a different cluster.
 func forAll(name string) bool { return name == "hello" || name == methodPulse || name == "join" }
 
 // raftNow returns the current raft instance, which may be stopped, or nil before the first start.
@@ -138,7 +141,7 @@ func (ms *membership) raftNow() *raft.Raft {
 	return nil
 }
 
-// servers is the configuration of the cluster as this node knows it; empty before it is in one.
+// servers returns the servers in this node's raft configuration. The list is empty until the node is in a cluster.
 func (ms *membership) servers() []raft.Server {
 	if m := ms.running(); m != nil && m.raft != nil {
 		return m.servers()
@@ -146,7 +149,7 @@ func (ms *membership) servers() []raft.Server {
 	return nil
 }
 
-// advertised is where others reach this server, or "".
+// advertised returns the address at which peers reach this server, or "" if it has no cluster port.
 func (ms *membership) advertised() string {
 	if m := ms.running(); m != nil && m.networked {
 		return string(m.address)
@@ -179,7 +182,7 @@ type memberRecord struct {
 	Role    MemberRole `json:"role"` // Voter or Edge, as configured
 	Version string     `json:"version,omitempty"`
 	Level   int        `json:"level"`
-	// Nonce identifies the member's current process, and Before its earlier ones.
+	// Nonce identifies the member's current process, and Before holds the nonces of its earlier processes.
 	Nonce  string   `json:"nonce"`
 	Before []string `json:"before,omitempty"`
 }

@@ -7,14 +7,15 @@ import (
 )
 
 // metForeign handles a server from the join list that is in another cluster. If this server has no user data, it
-// discards its own cluster and joins that one. If both are empty, the one with the higher cluster ID gives way.
+// discards its own cluster and joins that one. If neither server has data, the server with the higher cluster ID joins
+// the other.
 func (ms *membership) metForeign(g nodeInfo) {
 	c, servers := ms.clusterConfig(), ms.servers()
 	if c == nil || len(c.Join) == 0 || len(servers) != 1 || !g.Member || g.Cluster == "" || ms.db.ClusterID() == "" {
 		return
 	}
 	if g.Untouched && ms.untouched() && g.Servers == 1 && ms.db.ClusterID() < g.Cluster {
-		return // that one joins us
+		return // the other server will join our cluster
 	}
 	if err := ms.mayDrop(g); err != nil {
 		ms.cannotJoin(err)
@@ -27,8 +28,8 @@ func (ms *membership) metForeign(g nodeInfo) {
 	})
 }
 
-// cannotJoin reports, in the member list and once in the log, why this server cannot join the cluster in its join list.
-// It keeps running its own.
+// cannotJoin records why this server cannot join the cluster in its join list. The reason appears in the member list
+// and is logged once. The server keeps running its own cluster.
 func (ms *membership) cannotJoin(err error) {
 	var before string
 	ms.contacts.edit(string(ms.id()), func(c *contact) { before, c.problem = c.problem, err.Error() })

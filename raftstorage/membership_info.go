@@ -17,12 +17,12 @@ type nodeInfo struct {
 	ID      string `json:"id"`
 	Name    string `json:"name,omitempty"`
 	Address string `json:"address"`
-	// Cluster is the id of its cluster, or of the one that it is bound to; "" if it has none.
+	// Cluster is the ID of the cluster that the server is in or has promised to join, or "".
 	Cluster string `json:"cluster,omitempty"`
-	// Member is true if it is in a cluster, and Servers is that cluster's size.
+	// Member is true if the server is in a cluster, and Servers is that cluster's size.
 	Member  bool `json:"member,omitempty"`
 	Servers int  `json:"servers,omitempty"`
-	// Untouched is true if its store has no user data.
+	// Untouched is true if the server's store has no user data.
 	Untouched     bool              `json:"untouched,omitempty"`
 	Expect        int               `json:"expect,omitempty"`
 	Edge          bool              `json:"edge,omitempty"`
@@ -30,11 +30,11 @@ type nodeInfo struct {
 	LeaderAddress string            `json:"leader_address,omitempty"`
 	Version       string            `json:"version,omitempty"`
 	Level         int               `json:"level"`
-	Nonce         string            `json:"nonce,omitempty"` // of the reporting process
+	Nonce         string            `json:"nonce,omitempty"` // identifies the reporting process
 	Last          uint64            `json:"last"`
 	Applied       uint64            `json:"applied"`
 	Hash          string            `json:"hash"`
-	Contact       int64             `json:"contact"` // milliseconds since it heard from the leader; -1: never
+	Contact       int64             `json:"contact"` // milliseconds since the last leader contact, or -1 if none
 	Storage       string            `json:"storage,omitempty"`
 	Replaced      string            `json:"replaced,omitempty"`
 	Removed       bool              `json:"removed,omitempty"`

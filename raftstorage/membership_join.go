@@ -18,7 +18,7 @@ import (
 )
 
 // belong maintains this server's membership until ctx is done: it retries joining until it is in a cluster, and then
-// sends pulses.
+// sends periodic status reports (pulses).
 func (ms *membership) belong(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -38,7 +38,8 @@ func (ms *membership) belong(ctx context.Context) {
 		switch {
 		case ms.isReplaced():
 			return
-		case leader.known() && (len(ms.servers()) == 0 || ms.db.ClusterID() == ""): // the leader is about to send both
+		case leader.known() && (len(ms.servers()) == 0 || ms.db.ClusterID() == ""):
+			// The leader is about to send the raft configuration and the cluster ID.
 			next = 10 * time.Millisecond
 		case len(ms.servers()) == 0:
 			why := ms.seek(ctx)
@@ -61,7 +62,7 @@ func (ms *membership) isReplaced() bool {
 	return ms.replaced != ""
 }
 
-// arrived clears the join status and the pledge once this server is in its cluster.
+// arrived clears the join status and the bootstrap promises once this server is in its cluster.
 func (ms *membership) arrived() {
 	ms.joining.Store(new(string))
 	if ms.db.ClusterID() == "" || ms.pledge.Promises().Recovering != "" {

@@ -33,7 +33,7 @@ func (ms *membership) readLevel() (int, error) {
 	level := 1
 	err := ms.db.View(func(r *state.Reader) error {
 		if rec, ok, err := r.Get(levelKey()); err == nil && ok {
-			_ = json.Unmarshal(rec.Data, &level) // putLevel wrote it; defaults to 1
+			_ = json.Unmarshal(rec.Data, &level) // putLevel wrote valid JSON; on error, level stays 1
 		}
 		return nil
 	})
@@ -74,8 +74,8 @@ func (ms *membership) upgradeHint(level int) string {
 	return strings.Join(steps, "; ")
 }
 
-// askLevel returns the highest level that all servers of a new cluster support, or 0 if one has never responded. For a
-// server that has died since the bootstrap it uses the level last reported.
+// askLevel returns the highest level that all servers of a new cluster support, or 0 if any server has never responded.
+// For a server that has died since the bootstrap it uses the level last reported.
 func (ms *membership) askLevel(ctx context.Context) int {
 	servers := ms.servers()
 	infos, errs := ms.askMembers(ctx, servers)
@@ -90,8 +90,8 @@ func (ms *membership) askLevel(ctx context.Context) int {
 	return common
 }
 
-// awaitLevel is like [membership.requireLevel] but waits if the level may be about to rise, as it does in a new cluster
-// once all members have reported theirs.
+// awaitLevel is like [membership.requireLevel], but waits if the cluster's feature level may be about to rise. In a new
+// cluster, it rises as soon as all members have reported their levels.
 func (ms *membership) awaitLevel(ctx context.Context, level int) error {
 	err := ms.requireLevel(level)
 	if err == nil || !ms.rising(level) {

@@ -28,7 +28,8 @@ func (ms *membership) checkCluster(g nodeInfo) error {
 	return &otherClusterError{g.ID, g.Cluster, ours}
 }
 
-// noteCluster records which cluster g is in, and logs once if it is a member of ours that is now in another.
+// noteCluster records which cluster the server g is in. It logs once if a member of our cluster has moved to another
+// cluster.
 func (ms *membership) noteCluster(g nodeInfo) {
 	err := ms.checkCluster(g)
 	before, now := "", ""
@@ -41,7 +42,7 @@ func (ms *membership) noteCluster(g nodeInfo) {
 	}
 }
 
-// stranded explains why this node has no leader if an operator must act, or returns "".
+// stranded explains why this node has no leader, if the cause needs an operator's action. Otherwise it returns "".
 func (ms *membership) stranded() string { return cmp.Or(ms.lonely(), ms.recovered(), ms.severed()) }
 
 // recovered lists the members known to have been recovered into another cluster without this node. It returns "" while

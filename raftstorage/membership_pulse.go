@@ -13,12 +13,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// A pulse is the nodeInfo that a member sends to the leader every 2 s; see [contact]. Without a leader it goes to all
-// members and the join list, so that servers find each other even if every address has changed and no configuration
-// change can be committed.
+// A pulse is the nodeInfo that a member sends to the leader every 2 s; see [contact]. Without a leader, the pulse goes
+// to all members and to the join list. This lets servers find each other even if every address has changed and no
+// configuration change can be committed.
 
-// methodPulse is the RPC name. Level 1 members send it every 30 s with fewer fields, and the leader queries them for
-// the rest.
+// methodPulse is the RPC name of the pulse. Members at feature level 1 send a pulse only every 30 s and with fewer
+// fields, so the leader queries them for the missing fields.
 const methodPulse = "announce"
 
 // echo is the response to a pulse.
@@ -32,7 +32,8 @@ type echo struct {
 	Gone bool `json:"gone,omitempty"`
 	// ReplacedBy says why the calling process was superseded, or is "".
 	ReplacedBy string `json:"replaced_by,omitempty"`
-	// Compared is true if the leader could compare the states, and Diverged how they differ, or "".
+	// Compared is true if the leader could compare the caller's state with its own. Diverged describes the difference,
+	// if any.
 	Compared bool   `json:"compared,omitempty"`
 	Diverged string `json:"diverged,omitempty"`
 }
@@ -81,7 +82,7 @@ func (ms *membership) places(listed []string) []string {
 	return slices.Compact(addresses)
 }
 
-// tell sends the pulse to some addresses.
+// tell sends this server's status to the addresses concurrently, and processes the responses.
 func (ms *membership) tell(ctx context.Context, addresses []string) {
 	me := ms.nodeInfo()
 	var term uint64
@@ -121,7 +122,8 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	now := time.Now()
 	for id, w := range a.Known {
 		ms.contacts.located(id, w.Address, now.Add(-time.Duration(w.Age)*time.Millisecond))
-		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(w.Nonce, w.Applied) }) // if this server leads next
+		// Remember the applied index in case this server becomes the next leader.
+		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(w.Nonce, w.Applied) })
 	}
 	ms.contacts.said(a.nodeInfo)
 	ms.contacts.located(a.ID, a.Address, now)
@@ -140,7 +142,8 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 		ms.comeBack(a.nodeInfo)
 	case a.Gone && !wasRemoved:
 		ms.log().Warn("this server was removed from its cluster; serving its last known state", zap.String("cluster", a.Cluster))
-	case first: // confirm first: a leader of the first release sometimes reports this wrongly
+	case first:
+		// Send another pulse to confirm. A leader that runs the first release sometimes sets ReplacedBy wrongly.
 		wake(ms.joinNow)
 	case a.ReplacedBy != "":
 		ms.supersede(a.ReplacedBy)
@@ -160,7 +163,7 @@ func (ms *membership) comeBack(leader nodeInfo) {
 	wake(ms.joinNow)
 }
 
-// supersede stops raft and the port for good, because another process is now this member.
+// supersede permanently stops raft and closes the cluster port, because another process has taken over this server ID.
 func (ms *membership) supersede(why string) {
 	ms.mu.Lock()
 	first := ms.replaced == ""
@@ -172,7 +175,8 @@ func (ms *membership) supersede(why string) {
 	}
 }
 
-// servePulse handles another server's pulse. The leader replicates any changes in it.
+// servePulse handles another server's periodic status report. The leader also updates the sender's member record if its
+// details have changed.
 func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 	var g nodeInfo
 	if err := decode(r, &g); err != nil {

@@ -96,7 +96,7 @@ func (ms *membership) leave(ctx context.Context) error {
 	}
 	ms.yieldLocks(ctx)
 	ms.mu.Lock()
-	ms.confirmed = true // so that heard does not rejoin
+	ms.confirmed = true // keeps membership.heard from rejoining the cluster
 	ms.mu.Unlock()
 	if err := ms.remove(ctx, string(ms.id()), false); err != nil && resource.CodeOf(err) != resource.NotFound {
 		return err

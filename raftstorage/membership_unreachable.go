@@ -17,11 +17,12 @@ import (
 // A member that is running but unreachable must not be mistaken for lost. Removing it, or recovering the cluster
 // without it, would be destructive where a configuration fix is enough.
 
-// callsFrom is the prefix of the problem of a member that can dial out but cannot be dialed.
+// callsFrom is the prefix of the message for a member that can dial out but cannot be dialed.
 const callsFrom = "it calls from "
 
-// apart explains why a server whose query failed with err is known to be running, or returns "". from is the host that
-// it has called from since it stopped responding, if any.
+// apart explains why a running server is unreachable, given the error from querying it. It returns "" if there is no
+// sign that the server is running. If the server has called this node since it stopped responding, from is the source
+// host of that call.
 func apart(err error, from, address string) string {
 	if why := peer.Refusal(err); why != "" {
 		return why
@@ -43,7 +44,8 @@ func (ms *membership) recordSource(run method) method {
 	}
 }
 
-// notePulse records the result of a pulse to the members at address. term is 0 if it was not sent to a leader.
+// notePulse records the result of sending a status report to address. term is the current raft term if the report went
+// to the leader, and otherwise 0.
 func (ms *membership) notePulse(address string, term uint64, err error) {
 	for _, server := range ms.servers() {
 		if ms.whereIs(server) == address {
@@ -117,7 +119,8 @@ func (ms *membership) lonely() string {
 	return ""
 }
 
-// waiting is like lonely but adds the problem that the leader reports.
+// waiting explains why this node takes no part in a cluster, including any problem that the leader reports for it. It
+// returns "" for a working member.
 func (ms *membership) waiting() string {
 	why := ms.lonely()
 	ms.mu.Lock()
@@ -128,14 +131,16 @@ func (ms *membership) waiting() string {
 	return why + "; the leader says: " + ms.told
 }
 
-// unmoved reports whether g comes from an unknown process of a known member while there is a leader. Only the leader
-// decides whether that process replaces the member.
+// unmoved reports whether a follower should ignore the status report g. That is the case if a leader is known and g
+// comes from a different process than the member record names. Only the leader decides whether a new process replaces a
+// member.
 func (ms *membership) unmoved(record memberRecord, g nodeInfo) bool {
 	l, _ := ms.leading.get()
 	return l.known() && record.Nonce != "" && record.Nonce != g.Nonce
 }
 
-// calledFrom returns the host that a server has called from since it stopped responding to this leader, or "".
+// calledFrom returns the source host of a server that still calls this leader but has stopped responding to it.
+// Otherwise it returns "".
 func (c contact) calledFrom() string {
 	if !c.silent.IsZero() && c.called.After(c.silent) {
 		return c.from

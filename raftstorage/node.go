@@ -12,9 +12,9 @@ import (
 
 // Errors of a node that is not in use.
 var (
-	// ErrClosed is the cause of everything that fails after Close.
+	// ErrClosed is wrapped by the errors of calls made after Close.
 	ErrClosed = errors.New("the store is closed")
-	// ErrNotOpen is the cause of what fails before Open succeeded.
+	// ErrNotOpen is wrapped by the errors of calls made before Open has succeeded.
 	ErrNotOpen = errors.New("the store is not open")
 )
 
@@ -24,13 +24,13 @@ type Node struct {
 
 	configuring sync.Mutex // held by Configure
 
-	mu      sync.Mutex // short
-	cluster *Cluster   // for the next Open
+	mu      sync.Mutex // guards the fields below; held only briefly
+	cluster *Cluster   // the configuration that the next Open uses
 	attempt *attempt   // an Open that is under way
 	store   *store     // set while open
 	closed  chan struct{}
 	closing bool
-	err     error // of Close
+	err     error // the result of Close
 }
 
 // attempt is one try to open the store; several callers can wait for it.
@@ -45,12 +45,14 @@ func New(cfg Config) *Node {
 	return &Node{cfg: cfg, cluster: cfg.Cluster, closed: make(chan struct{})}
 }
 
-// Open opens the store, and creates it if it is new. It returns when the state can be read; a new store can be written
-// by then, one that exists perhaps a moment later. Open may be called any number of times; one that failed can be tried
-// again, and one whose ctx ended continues in the background for the next caller. Rebuilding a large state can take
-// minutes; it gives up after ten.
+// Open opens the store, creating it if needed, and returns when the state can be read. A new store accepts writes by
+// then; an existing store may need a moment longer. Rebuilding a large state can take minutes, and Open gives up after
+// ten minutes.
 //
-// The error names the other process if one has the directory open. After Close it is [ErrClosed].
+// Open may be called any number of times, also after a failure. If ctx ends first, opening continues in the background,
+// and the next call waits for it.
+//
+// If another process has the directory open, the error names that process. After Close, the error is [ErrClosed].
 func (n *Node) Open(ctx context.Context) error {
 	if err := n.cfg.check(); err != nil {
 		return err
@@ -82,7 +84,7 @@ func (n *Node) Open(ctx context.Context) error {
 	}
 }
 
-// open makes one attempt. It runs in a goroutine of its own, which ends with the attempt.
+// open makes one attempt to open the store and reports the result in a. It runs in its own goroutine.
 func (n *Node) open(a *attempt) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), n.cfg.timing.open, errors.New("no leader was elected in time"))
 	defer cancel()
@@ -128,7 +130,7 @@ func (n *Node) DB() *state.DB {
 	return n.store.db
 }
 
-// Snapshot takes a snapshot now and shortens the log. With nothing new to take it does nothing.
+// Snapshot takes a snapshot now and compacts the log. It does nothing if there are no new entries.
 func (n *Node) Snapshot() error {
 	s, err := n.current()
 	if err != nil {
@@ -137,8 +139,8 @@ func (n *Node) Snapshot() error {
 	return s.raftNode.Load().snapshot()
 }
 
-// StepDown transfers leadership to another voter, if this node leads and there is one. It takes at most 3 s. Call it
-// early in a shutdown, so that the cluster need not wait for an election.
+// StepDown transfers leadership to another voter, if this node is the leader and another voter exists. It takes at most
+// 3 s. Call it early in a shutdown, so that the cluster need not wait for an election.
 func (n *Node) StepDown(ctx context.Context) error {
 	s, err := n.current()
 	if err != nil {
@@ -165,7 +167,7 @@ func (n *Node) Close(ctx context.Context) error {
 	}
 }
 
-// close runs once, in a goroutine of its own, which ends when everything is closed.
+// close waits for any Open in progress and then closes the store. It runs once, in its own goroutine.
 func (n *Node) close(opening *attempt) {
 	defer close(n.closed)
 	if opening != nil {

@@ -49,7 +49,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	return members, nil
 }
 
-// Roles counts the members of the cluster, without asking them.
+// Roles counts the cluster's members by role, using only local state.
 func (n *Node) Roles() map[MemberRole]int {
 	count := map[MemberRole]int{Voter: 0, NonVoter: 0, Edge: 0}
 	s, err := n.current()
@@ -83,7 +83,8 @@ func (n *Node) Leave(ctx context.Context) error {
 	return s.membership.leave(ctx)
 }
 
-// Transfer transfers leadership to the member with the ID or name to, or to the most up-to-date one if to is "".
+// Transfer transfers leadership to the member with the given ID or name. An empty string selects the most up-to-date
+// voter.
 func (n *Node) Transfer(ctx context.Context, to string) error {
 	s, err := n.current()
 	if err != nil {

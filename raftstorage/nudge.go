@@ -9,14 +9,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/wire"
 )
 
-// A follower learns the commit index from the leader's next message, which takes 20 to 40 ms in an idle cluster, and a
-// follower that forwarded a command waits for that. So the leader nudges it with an empty AppendEntries that follows
-// the command's entry, just like those that raft sends when idle.
+// A follower that has forwarded a command must learn that the command is committed. In an idle cluster, raft's next
+// message would take 20 to 40 ms. So the leader immediately sends a nudge: an empty AppendEntries with the new commit
+// index, like those that raft sends when idle.
 //
-// This is safe in any order with raft's own messages: the entry is committed, the follower checks that it has it, and
-// its log is not changed.
+// A nudge is safe in any order with raft's own messages. The entry is committed, the follower checks that it has the
+// entry, and the follower's log is not changed.
 
-// nudges holds the pending nudges.
+// nudges holds the commit notifications that have yet to be sent to followers.
 type nudges struct {
 	mu      sync.Mutex
 	waiting map[raft.ServerID]uint64 // commit index to send
@@ -75,8 +75,8 @@ func (m *raftNode) nudge(ctx context.Context) {
 	}
 }
 
-// sendNudge tells a server that index is committed, if this node leads. Errors are ignored, because raft sends the same
-// shortly after.
+// sendNudge tells a server that index is committed, if this node leads. Errors are ignored, because raft sends the
+// commit index itself shortly after.
 func (m *raftNode) sendNudge(id raft.ServerID, index uint64) {
 	t, ok := m.transport.(*wire.Transport)
 	server, found := findServer(m.servers(), string(id))

@@ -38,7 +38,7 @@ func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, err
 	return s.propose(ctx, cmd)
 }
 
-// propose stamps a command and submits it.
+// propose sets a command's ID, time and proposer, submits it, and waits for the outcome.
 func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, error) {
 	if err := s.writable(); err != nil {
 		return state.Outcome{}, err
@@ -145,20 +145,21 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		if ctx.Err() != nil || s.stopped() {
 			return giveUp(err)
 		}
-		s.leading.other(ctx, l, pause) // not waiting, which may have expired while the outcome is unknown
+		// Use ctx here: the waiting context may expire while an unknown outcome is still being retried.
+		s.leading.other(ctx, l, pause)
 		if doubt == nil && waiting.Err() != nil {
 			return giveUp(err)
 		}
 	}
 }
 
-// whileHopeful bounds ctx by the time to wait for a leader.
+// whileHopeful returns a child of ctx that expires after the leaderWait timeout.
 func (s *store) whileHopeful(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, s.cfg.timing.leaderWait, errors.New("none was elected in time"))
 }
 
-// tryWith proposes a command once, locally or through the leader. After an error that is not [neverApplied] it may have
-// been applied.
+// tryWith proposes a command once, locally or through the leader. After an error, the command may still have been
+// applied unless [neverApplied] reports true.
 func (s *store) tryWith(ctx context.Context, l leader, cmd *state.Command, data []byte) (state.Outcome, error) {
 	if l.self {
 		return s.raftNode.Load().try(ctx, state.Split(data))
@@ -221,7 +222,8 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	if err := s.writable(); err != nil {
 		return nil, err
 	}
-	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil { // the sender may have the new level first
+	// The sender may have applied a raised feature level before this node has.
+	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
 		return nil, err
 	}
 	if err := s.counter.admit(len(data)); err != nil {

@@ -27,20 +27,20 @@ type raftNode struct {
 	transport raft.Transport
 	address   raft.ServerAddress // where others reach this node, or [localAddress]
 	port      *peer.Port         // nil if standalone
-	networked bool               // there is a port
+	networked bool               // the node has a cluster port
 
 	ending  atomic.Bool
-	handing sync.RWMutex    // read-locked while something is handed to raft
-	ctx     context.Context // done when m is stopped
+	handing sync.RWMutex    // read-locked while work is submitted to raft; see asks
+	ctx     context.Context // canceled when the raftNode is stopped
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 	ended   chan struct{} // closed when raft and all goroutines have exited
 	endOnce sync.Once
 
-	ready        chan struct{} // closed when it has led and finished a barrier
+	ready        chan struct{} // closed after this node's first barrier as leader
 	readyOnce    sync.Once
-	led          atomic.Bool               // has led once, so that raft gets its usual timeouts
-	settled      atomic.Uint64             // the term that this node led and finished a barrier in
+	led          atomic.Bool               // this node has been leader, so tune restores the usual timeouts
+	settled      atomic.Uint64             // the last term in which this node completed a barrier as leader
 	transferring atomic.Bool               // a leadership transfer is in progress
 	stuckSince   atomic.Pointer[time.Time] // when raft began to reject proposals because of a transfer, or nil
 	restarting   atomic.Bool               // a restart for a stuck transfer has begun
@@ -138,13 +138,13 @@ func (m *raftNode) settings(c *Cluster, servers raft.Configuration) *raft.Config
 	conf.TrailingLogs = maxTrailing
 	conf.SnapshotInterval = snapshotInterval
 	conf.SnapshotThreshold = m.s.cfg.SnapshotEntries
-	conf.NoSnapshotRestoreOnStart = true // the state is there already, see openFiles
+	conf.NoSnapshotRestoreOnStart = true // openFiles has already restored the snapshot if needed
 	conf.NoLegacyTelemetry = true
 	conf.Logger = newLogger(m.s.cfg.Logger)
 	return conf
 }
 
-// newRaft is raft.NewRaft with panics as errors.
+// newRaft calls raft.NewRaft and converts a panic into an error.
 func newRaft(conf *raft.Config, f raft.FSM, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore, trans raft.Transport) (r *raft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -154,8 +154,9 @@ func newRaft(conf *raft.Config, f raft.FSM, logs raft.LogStore, stable raft.Stab
 	return raft.NewRaft(conf, f, logs, stable, snaps, trans)
 }
 
-// following returns the known leader, or none on a candidate. Raft itself can keep reporting the previous leader until
-// the election ends, if a heartbeat arrived just as leadership was transferred to this server.
+// following returns the known leader's address and ID, or empty values while this node is a candidate. Raft itself can
+// keep reporting the previous leader until the election ends, if a heartbeat arrived just as leadership was transferred
+// to this server.
 func (m *raftNode) following() (raft.ServerAddress, raft.ServerID) {
 	if m.raft.State() == raft.Candidate {
 		return "", ""
@@ -182,7 +183,7 @@ func (m *raftNode) checkServers() error {
 }
 
 // followLeadership publishes leader changes and runs the leader tasks while this node leads. It must keep draining
-// notify, because raft blocks when that is full.
+// notify, because raft blocks when the channel is full.
 func (m *raftNode) followLeadership(notify <-chan bool, seen <-chan raft.Observation) {
 	var ruling sync.WaitGroup
 	resign := context.CancelFunc(func() {})
@@ -228,7 +229,7 @@ func (m *raftNode) leader() leader {
 	return leader{id: id, address: string(m.s.addresses.Of(id, address))}
 }
 
-// sleep pauses, and returns false if ctx is done before.
+// sleep waits for span. It returns false if ctx is done first.
 func sleep(ctx context.Context, span time.Duration) bool {
 	timer := time.NewTimer(span)
 	defer timer.Stop()

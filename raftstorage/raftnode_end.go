@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// finish waits for raft to resolve pending futures, up to finishTime in case the disk hangs.
+// finish waits for raft to resolve pending futures. It gives up after finishTime, in case the disk hangs.
 func (m *raftNode) finish() {
 	if m.ending.Swap(true) {
 		return // already stopped; raft resolves nothing more
@@ -41,7 +41,7 @@ func (m *raftNode) finish() {
 	}
 }
 
-// finishTime bounds finish. Futures that are still pending then are never resolved.
+// finishTime is the timeout of raftNode.finish. Futures that are still pending afterward are never resolved.
 const finishTime = 5 * time.Second
 
 // end stops raft and m's goroutines, waiting up to the shutdown timeout.

@@ -77,7 +77,7 @@ func (m *raftNode) correctAddress(context.Context) error {
 	return nil
 }
 
-// stepDown gives leadership to another voter, if this node leads and there is one.
+// stepDown gives leadership to another voter, if this node is the leader and another voter exists.
 func (m *raftNode) stepDown(ctx context.Context) error {
 	if m.raft.State() != raft.Leader || m.s.soleVoter(raft.Configuration{Servers: m.servers()}) {
 		return nil
@@ -94,8 +94,8 @@ func (m *raftNode) stepDown(ctx context.Context) error {
 	}
 }
 
-// asks runs f, which submits work to raft, and reports whether it did. It does not during shutdown, because raft never
-// resolves futures that are still queued when it stops.
+// asks runs f, which submits work to raft. During shutdown it skips f and returns false, because raft never resolves
+// futures that are still queued when it stops.
 func (m *raftNode) asks(f func()) bool {
 	m.handing.RLock()
 	defer m.handing.RUnlock()

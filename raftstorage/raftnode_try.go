@@ -67,7 +67,7 @@ func (m *raftNode) stuck(err error) {
 	}
 	if m.restarting.CompareAndSwap(false, true) {
 		m.s.log().Error("leadership transfer is stuck; restarting raft")
-		go m.s.restartStuck() // not in m.wg, which the restart waits for
+		go m.s.restartStuck() // not tracked in m.wg, because the restart waits for m.wg
 	}
 }
 

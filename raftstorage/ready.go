@@ -10,17 +10,20 @@ import (
 	"go.uber.org/zap"
 )
 
-// ready waits until the store is usable. A new store waits for its first command. One whose state matches its log is
-// readable at once, with or without a leader; otherwise it gets a short time to catch up and is then served as is. A
-// storage failure ends the wait: retries continue in the background, but a new store has nothing to serve and fails to
-// open.
+// ready waits until the store is usable. A new store waits for its first command. An existing store is readable at once
+// if its state matches its log, even without a leader. Otherwise it gets a short time to catch up, and is then served
+// as is.
+//
+// A storage failure ends the wait. An existing store then keeps retrying in the background, but a new store has nothing
+// to serve and fails to open.
 func (s *store) ready(ctx context.Context) error {
 	if s.rebuilt != "" {
 		s.log().Warn("rebuilding the state from snapshot and log", zap.String("reason", s.rebuilt))
 	}
 	ctx, cancel := s.retryingStore().WhileWorking(ctx)
 	defer cancel()
-	needsPeers := s.partial.Load() && len(s.membership.servers()) > 1 // a first node that has lost its state
+	// The node that bootstrapped the cluster has no join list, but it too needs its peers after losing its state.
+	needsPeers := s.partial.Load() && len(s.membership.servers()) > 1
 	switch {
 	case s.db.ClusterID() == "" && s.cluster.Load().mayBegin() && !needsPeers:
 		if err := s.waitForCluster(ctx, s.cfg.timing.catchUp); err != nil {
@@ -46,7 +49,7 @@ func (s *store) ready(ctx context.Context) error {
 	return s.checkClusterID()
 }
 
-// notAdmitted is why this node has no cluster yet.
+// notAdmitted explains why this node has not joined a cluster yet.
 func (s *store) notAdmitted(err error) string {
 	if failed := s.storageFailure(); failed != nil {
 		return failed.Error()

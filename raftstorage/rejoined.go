@@ -13,8 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// Rejoined returns nil if a rolling restart may continue past this node: it has applied all committed entries, and
-// votes if the cluster needs that. It also returns nil if no peer can write either, as without a quorum or with full disks.
+// Rejoined returns nil if a rolling restart may continue with the next node. This node must have applied all committed
+// entries, and must be a voter if the cluster needs its vote. Rejoined also returns nil if no peer can write either,
+// for example without a quorum or with full disks.
 func (n *Node) Rejoined(ctx context.Context) error {
 	s, err := n.current()
 	if err != nil {
@@ -41,8 +42,9 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	return nil
 }
 
-// awaitsPromotion reports whether this server is neither a voter nor a spare. Only the leader knows how many voters
-// are enough: while a cluster is scaled up, it still expects the old number.
+// awaitsPromotion reports whether this server is a non-voter that the cluster still needs as a voter. It relies on the
+// leader's report rather than the local configuration, because during a scale-up the leader may still aim for the old
+// number of voters.
 func (ms *membership) awaitsPromotion() bool {
 	voters := votersOf(ms.servers())
 	_, votes := findServer(voters, string(ms.id()))
@@ -51,7 +53,7 @@ func (ms *membership) awaitsPromotion() bool {
 	return !votes && ms.told != spareProblem(len(voters))
 }
 
-// checkLeaderless returns nil unless there is a sign that the cluster works without this node.
+// checkLeaderless returns an error if the cluster may be working without this node.
 func (ms *membership) checkLeaderless(ctx context.Context, join []string) error {
 	resolving, cancel := context.WithTimeout(ctx, ms.timing.ask/2)
 	defer cancel()

@@ -31,7 +31,7 @@ type wireOp struct {
 	Error *wireError   `json:"error"`
 }
 
-// causes names the sentinel errors that survive an RPC.
+// causes maps wire names to the sentinel errors that errors.Is can still match after an RPC.
 var causes = map[string]error{
 	"not_leader": errNotLeader,
 	"outdated":   state.ErrOutdated,

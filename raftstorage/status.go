@@ -8,7 +8,7 @@ import (
 
 // Status is what a node knows about itself and its group.
 type Status struct {
-	// ID is the server id, made with the data directory.
+	// ID is the server ID, which is generated when the data directory is created.
 	ID string
 	// Name is the display name of this node; "" without a cluster.
 	Name string
@@ -20,9 +20,9 @@ type Status struct {
 	Role Role
 	// Leader is the id of the leading server, or "" if there is none.
 	Leader string
-	// LeaderAddress is where that is reached; "" without a cluster.
+	// LeaderAddress is the leader's address. It is "" on a standalone node.
 	LeaderAddress string
-	// LeaderUnreachable says why this node cannot forward writes to that leader, or "".
+	// LeaderUnreachable says why this node cannot forward writes to the leader, or "".
 	LeaderUnreachable string
 	// Term is raft's term.
 	Term uint64
@@ -38,27 +38,28 @@ type Status struct {
 	Halted string
 	// SnapshotIndex is the last entry of the newest snapshot, or 0.
 	SnapshotIndex uint64
-	// SnapshotTime is when that was taken. It is zero if there is none, or in memory before the first.
+	// SnapshotTime is when the newest snapshot was taken. It is zero if there is no snapshot.
 	SnapshotTime time.Time
 	// Rebuilt says why the state was rebuilt when the node was opened, or "".
 	Rebuilt string
 	// Members is how many servers the cluster has, and FaultTolerance how many voters can be lost before quorum is
 	// lost.
 	Members, FaultTolerance int
-	// Edge is true if this node never votes. It stays false until a voter that became an edge is demoted.
+	// Edge is true if this node never votes. A voter that is reconfigured as an edge reports false until it is demoted.
 	Edge bool
-	// Joining says why this node is not yet a member of a cluster, or takes no part in it, or "".
+	// Joining explains why this node has not joined a cluster or cannot take part in it. It is "" for a working member.
 	Joining string
 	// Removed is true if this node was removed from its cluster. It keeps serving its last state.
 	Removed bool
-	// Superseded is true if another process, with a copy of the data directory, is this member now.
+	// Superseded is true if another process has taken over this server ID, using a copy of the data directory.
 	Superseded bool
 	// Elsewhere is set if there is no leader and other members were recovered into another cluster without this node.
 	Elsewhere string
 	// Apart explains why this node has no leader although peers are running: credentials are rejected, or they cannot
 	// reach this node. Otherwise it is "".
 	Apart string
-	// Diverged says how the state differs from that of the leader, or "". It is replaced then.
+	// Diverged describes how this node's state differs from the leader's, or is "". A diverged state is replaced with a
+	// copy of the leader's.
 	Diverged string
 }
 
@@ -73,7 +74,7 @@ func (n *Node) Status() Status {
 		return Status{}
 	}
 	at, leader := m.following()
-	applied, hash := s.db.AppliedHash() // before LastIndex, which is never less
+	applied, hash := s.db.AppliedHash() // read before LastIndex, so that Applied never exceeds LastIndex
 	st := Status{
 		ID:            string(s.id()),
 		ClusterID:     s.db.ClusterID(),

@@ -17,14 +17,14 @@ func (s *store) storageFailure() error {
 	if err == nil {
 		return nil
 	}
-	text := strings.ReplaceAll(err.Error(), "\n", "; ") // there can be several
+	text := strings.ReplaceAll(err.Error(), "\n", "; ") // err may join several failures, one per line
 	if gone := new(goneError); !errors.As(err, &gone) {
 		text += "; free space on its disk or repair it, and this node recovers automatically"
 	}
 	return &resource.Error{Code: resource.NoLeader, Message: "the storage of this node fails: " + text, Err: err}
 }
 
-// retryingStore returns the current raftNode's retrying store, or the store's own before raft first starts.
+// retryingStore returns the RetryingStore of the current raftNode. Before raft first starts, it returns s.retrying.
 func (s *store) retryingStore() *disk.RetryingStore {
 	if m := s.raftNode.Load(); m != nil {
 		return m.retrying
@@ -45,7 +45,7 @@ func (s *store) checkPlace(g *disk.RetryingStore) {
 	g.Note("look for "+disk.LogFile, err)
 }
 
-// goneError says that the data directory is not the one that is open.
+// goneError reports that the data directory was removed or replaced while in use.
 type goneError struct {
 	dir string
 	err error // from os.Stat; nil if the file was replaced

@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/wire"
 )
 
-// store holds the resources of an open node. The part that can be restarted on its own is its raftNode.
+// store holds the resources of an open node. Its raftNode can be restarted while the rest stays open.
 type store struct {
 	data
 	raftNode   atomic.Pointer[raftNode]
@@ -30,19 +30,19 @@ type store struct {
 	reviving    atomic.Bool
 
 	applying  sync.RWMutex // write-locked while the state is replaced
-	session   [8]byte      // first half of command ids
-	counter   counter      // second half, and what is in flight
+	session   [8]byte      // random first half of every command ID
+	counter   counter      // generates the second half of command IDs and limits commands in flight
 	leading   leadership
 	addresses wire.Addresses
 	diverged  atomic.Pointer[string]
 	copied    time.Time // last resync attempt
 	strangers silence   // rate-limits logs about servers of other clusters
 	stopOnce  sync.Once
-	wg        sync.WaitGroup // goroutines that end with stop
+	wg        sync.WaitGroup // goroutines that exit when the stop channel is closed
 	locks     *lock.Manager  // this node's locks; on the leader, also session expiry
 }
 
-// openStore opens or creates everything. On an error all of it is closed again.
+// openStore opens or creates the node's files and starts raft. On an error, it closes whatever it has opened.
 func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error) {
 	s := &store{data: data{cfg: cfg, stop: make(chan struct{})}}
 	s.cluster.Store(c)
@@ -86,7 +86,6 @@ func (s *store) clusterName() string {
 	return DefaultClusterName
 }
 
-// stepDown transfers leadership.
 func (s *store) stepDown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, transferTime, errors.New("timed out"))
 	defer cancel()
@@ -98,7 +97,7 @@ func (s *store) stepDown(ctx context.Context) error {
 	return nil
 }
 
-// close closes what is open, in order. It is called once.
+// close shuts down the store, which may be only partly open. It is called once.
 func (s *store) close() error {
 	l, _ := s.leading.get()
 	drain := s.cfg.timing.drain

@@ -13,7 +13,7 @@ import (
 
 // Members can exchange transient messages that bypass the log. See [Config.Told].
 
-// RPC name prefixes; the subject follows.
+// Prefixes of RPC names. The full name is the prefix followed by the message's subject.
 const (
 	methodTell = "tell-"
 	methodAsk  = "ask-"
@@ -85,7 +85,7 @@ func hear(told func(from string, message []byte) error) method {
 	}
 }
 
-// respond serves the questions of other members about a subject.
+// respond adapts a [Config.Asked] handler to an RPC method.
 func respond(asked func(ctx context.Context, question []byte) (any, error)) method {
 	return func(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 		question, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxMessage))

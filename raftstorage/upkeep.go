@@ -15,15 +15,15 @@ import (
 
 // upkeep tracks log growth in bytes to trigger snapshots. Raft counts only entries, and they can be large.
 type upkeep struct {
-	entries       atomic.Int64 // appended since the node is open
+	entries       atomic.Int64 // entries appended since the node was opened
 	bytes         atomic.Int64
-	bytesSince    atomic.Int64 // appended since the last snapshot
+	bytesSince    atomic.Int64 // bytes appended since the last snapshot
 	taken         atomic.Int64 // unix time of the last snapshot, nanoseconds
 	snapshotIndex atomic.Uint64
 	wake          chan struct{}
 }
 
-// wakeEvery is the number of entries between checks of the limits.
+// wakeEvery is the number of appended entries after which raftNode.maintain is woken.
 const wakeEvery = 1024
 
 // logGrew is called by raft's main goroutine after each append. It must not block.
@@ -37,7 +37,8 @@ func (d *data) logGrew(entries, bytes int) {
 	}
 }
 
-// restored records the snapshot that the log continues from. Raft stores its time, in milliseconds, only in its ID.
+// restored records the snapshot that the log continues from. The snapshot's time is parsed from its ID, because raft
+// stores it nowhere else.
 func (u *upkeep) restored(meta *raft.SnapshotMeta) {
 	u.snapshotIndex.Store(meta.Index)
 	if ms, err := strconv.ParseInt(meta.ID[strings.LastIndexByte(meta.ID, '-')+1:], 10, 64); err == nil {
@@ -45,7 +46,7 @@ func (u *upkeep) restored(meta *raft.SnapshotMeta) {
 	}
 }
 
-// snapshotTaken notes that the log was shortened.
+// snapshotTaken records the index and time of a new snapshot, and resets the count of log growth.
 func (u *upkeep) snapshotTaken(index uint64) {
 	u.bytesSince.Store(0)
 	u.taken.Store(time.Now().UnixNano())

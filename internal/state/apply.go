@@ -72,7 +72,7 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 	}
 	for done := 0; done < len(entries); {
 		n := db.batchLen(entries[done:])
-		if n == 0 { // it replaces the file
+		if n == 0 { // the next entry restores a backup, which replaces the database file
 			n = 1
 			if err := db.replace(entries[done], &outcomes[done]); err != nil {
 				return db.failRest(outcomes, done, err)
@@ -85,7 +85,8 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 	return outcomes
 }
 
-// batchLen returns how many entries fit in one transaction: all before the first that replaces the database file.
+// batchLen returns how many leading entries can share one transaction. The batch ends before the first entry that
+// restores a backup.
 func (db *DB) batchLen(entries []Entry) int {
 	applied := db.current().index
 	i := slices.IndexFunc(entries, func(e Entry) bool { return !e.NoOp && e.Index > applied && replaces(e.Data) })
@@ -137,7 +138,6 @@ func stopped(outcomes []Outcome) error {
 	return nil
 }
 
-// failAll sets err on all outcomes.
 func failAll(outcomes []Outcome, err error) []Outcome {
 	for i := range outcomes {
 		outcomes[i].Results, outcomes[i].Err = nil, err
@@ -307,7 +307,7 @@ func (b *batch) roll(index uint64, id [16]byte, p *plan) {
 // Simulate returns the outcome that [DB.Apply] would have for these operations now, and changes nothing.
 func (db *DB) Simulate(ops []Op) Outcome {
 	var outcome Outcome
-	err := db.plan(ops, time.Now(), func(p *plan) { //nolint:forbidigo // this applies nothing
+	err := db.plan(ops, time.Now(), func(p *plan) { //nolint:forbidigo // only a dry run
 		outcome = Outcome{Index: p.version, Results: p.results, Err: p.err(0, len(ops))}
 	})
 	if err != nil {
@@ -318,14 +318,14 @@ func (db *DB) Simulate(ops []Op) Outcome {
 
 // Check returns the error that [DB.Apply] would report for these operations in the current state: nil, or one error
 // that joins all failures. It changes nothing.
-func (db *DB) Check(ops []Op) error { return db.checkAt(ops, time.Now()) } //nolint:forbidigo // this applies nothing
+func (db *DB) Check(ops []Op) error { return db.checkAt(ops, time.Now()) } //nolint:forbidigo // only a dry run
 
 func (db *DB) checkAt(ops []Op, now time.Time) (refused error) {
 	err := db.plan(ops, now, func(p *plan) { refused = p.err(0, len(ops)) })
 	return cmp.Or(err, refused)
 }
 
-// plan calls see with the plan for these operations.
+// plan computes the effects of ops without applying them, and passes the result to see.
 func (db *DB) plan(ops []Op, now time.Time, see func(*plan)) error {
 	cmd := Command{Ops: ops, Time: now}
 	changes, err := cmd.changesOf()

@@ -34,7 +34,7 @@ func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 	return m.header(), nil
 }
 
-// IsBackup reports whether a file that begins with start claims to be a backup.
+// IsBackup reports whether start, the first bytes of a file, has the magic prefix of a backup.
 func IsBackup(start []byte) bool { return strings.HasPrefix(string(start), backupMagic) }
 
 // VerifyBackup reads a whole backup and checks that it is complete and undamaged, and that this version understands

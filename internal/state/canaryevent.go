@@ -1,7 +1,7 @@
 package state
 
-// CanaryEvent is the start, a new share or the end of a canary. The history keeps a command that has one, even if
-// it changes no resource. It needs [LevelRollouts].
+// CanaryEvent records that a canary started, ended, or got a new share of the traffic. A command with such an event is
+// added to the history even if it changes no resource. CanaryEvent needs [LevelRollouts].
 type CanaryEvent struct {
 	// ID is the candidate's ID. It is empty if there is no event.
 	ID string
@@ -9,7 +9,7 @@ type CanaryEvent struct {
 	Namespace string
 	// Action is one of started, adjusted, promoted and aborted.
 	Action string
-	// Detail is the share, or the reason for the end.
+	// Detail is the canary's share of the traffic, or the reason that the canary ended.
 	Detail string
 }
 

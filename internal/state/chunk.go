@@ -21,13 +21,13 @@ const (
 	MaxEntry = 300 << 10
 	// chunkSize is the payload of one chunk.
 	chunkSize = 256 << 10
-	// chunkBudget bounds the chunks that wait for their command.
+	// chunkBudget limits the total size of stored chunks whose command has not been applied yet.
 	chunkBudget = 64 << 20
 	// chunkAge is the number of log entries after which an unused chunk is dropped.
 	chunkAge = 65_536
 	// maxChunks limits the number of chunks in a command.
 	maxChunks = MaxCommandSize/chunkSize + 1
-	// levelSplit is the feature level of chunk entries. The assembled command has its own.
+	// levelSplit is the feature level of chunk entries. The assembled command declares its own level.
 	levelSplit = 1
 )
 
@@ -41,8 +41,8 @@ type large struct {
 	sums [][sha256.Size]byte
 }
 
-// Split cuts an encoded command into log entries, to be applied in order. The outcome of the
-// command is that of the last one.
+// Split cuts an encoded command into log entries, to be applied in order. The outcome of the command is the outcome of
+// the last entry.
 func Split(command []byte) [][]byte {
 	if len(command) <= MaxEntry {
 		return [][]byte{command}
@@ -171,8 +171,8 @@ func (b *batch) dropChunk(orderKey, sum []byte) error {
 	return b.tx.Bucket(bucketChunkOrder).Delete(orderKey)
 }
 
-// assemble joins a command's chunks and releases its references to them. outcome rejects the command; err is a
-// database error.
+// assemble joins a command's chunks and releases its references to them. A non-nil outcome is the reason to reject the
+// command, whereas err is a database error.
 func (b *batch) assemble(l *large) (command []byte, outcome, err error) {
 	chunks := b.tx.Bucket(bucketChunks)
 	if l.size > MaxCommandSize+1024 {

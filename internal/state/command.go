@@ -31,7 +31,7 @@ type Condition struct {
 	Version uint64 // for AtVersion
 }
 
-// IfVersion returns the condition that a resource is at that version, or absent if it is 0.
+// IfVersion returns the condition that a resource has the given version. Version 0 requires the resource to be absent.
 func IfVersion(version uint64) Condition {
 	if version == 0 {
 		return Condition{Mode: Absent}
@@ -60,7 +60,7 @@ type Op struct {
 	// Increment adds to numbers in the document instead of replacing it. Data is the initial value if the document
 	// does not exist.
 	Increment resource.Increment
-	// Only makes the operation a pure precondition: If must hold for the command to apply, and the resource is not
+	// Only makes the operation a pure precondition: the command fails unless [Op.If] holds, and the resource is not
 	// changed. See [Require].
 	Only bool
 }
@@ -97,8 +97,8 @@ type Command struct {
 	Time time.Time
 	// Proposer is the server id of the node that made the command; informational.
 	Proposer string
-	// ClusterID, if not empty, names the cluster. Only the first command of a log has it, unless
-	// it is one with ReplaceID.
+	// ClusterID, if not empty, sets the ID of the cluster. It appears only in the first command of a log, and in
+	// commands with ReplaceID.
 	ClusterID string
 	// ReplaceID lets ClusterID replace an existing ID. The result is a new cluster, to which the old members do not
 	// belong. [DB.SealID] is unchanged.
@@ -107,15 +107,15 @@ type Command struct {
 	Ops []Op
 	// Restore, if set, replaces all user data with a backup. Ops must then be empty.
 	Restore *Restore
-	// Anew makes versions jump, from this command on, above any that a cluster can have assigned so far. It is for a
-	// state that continues another one. Without it a version is the log index, and clients could mistake new content
-	// for a version that they have seen. It needs level 2.
+	// Anew makes resource versions jump above every version that any cluster can have assigned so far. It is set by
+	// restores and recoveries. Otherwise a version is just the log index, which can repeat after those events, and
+	// clients could mistake new content for a version that they have seen. Anew needs [LevelAnew].
 	Anew bool
 	// Origin identifies the author of the changes. The history records the command only if it is set; see
 	// [Origin.Keeps]. It needs [LevelTrials].
 	Origin *Origin
 
-	// changes are the ops of a decoded command, with what the proposer derived from them.
+	// changes holds the operations of a decoded command in wire form, including their references and claims.
 	changes []change
 }
 
@@ -125,10 +125,10 @@ const (
 	MaxCommandSize = 24 << 20
 	// MaxOps bounds the operations of one command.
 	MaxOps = 10_000
-	// maxListed bounds the operations on [Listed] records, which do not count for MaxOps: one accompanies each
-	// resource that files list, or no longer list.
+	// maxListed limits the operations on [Listed] records, which do not count toward MaxOps. A command has one such
+	// operation for each resource that the resource files list or have stopped listing.
 	maxListed = 3 * MaxOps
-	// maxPart bounds a kind, a namespace or a name in a key.
+	// maxPart is the maximum length of the kind, the namespace and the name in a key.
 	maxPart = 1 << 10
 	// maxToken bounds the token of a claim; it is part of a bbolt key.
 	maxToken = 16 << 10
@@ -142,10 +142,10 @@ const (
 	deleteResource  changeType = 2
 	setClusterID    changeType = 3
 	requireResource changeType = 4
-	// replaceClusterID is setClusterID for a cluster that has an id.
+	// replaceClusterID overwrites an existing cluster ID, which setClusterID may not do.
 	replaceClusterID changeType = 5
 	restoreBackup    changeType = 6
-	// incrementResource is putResource for a document increment. It needs [LevelCounts].
+	// incrementResource adds to numbers in a document. It needs [LevelCounts].
 	incrementResource changeType = 7
 	lastKnownChange              = incrementResource
 )
@@ -177,7 +177,7 @@ type change struct {
 	refs        []resource.Reference
 	claims      []resource.Claim
 	fingerprint string
-	expires     int64 // see [stored]
+	expires     int64 // Unix time in milliseconds; 0 means never
 	increment   resource.Increment
 	clusterID   string
 }
@@ -214,7 +214,7 @@ func (c *Command) changesOf() ([]change, error) {
 	return changes, nil
 }
 
-// derive reads the object of an operation for its references, claims and fingerprint.
+// derive converts op to its wire form. It decodes the object to extract its references, claims and fingerprint.
 func (op Op) derive() (change, error) {
 	switch {
 	case op.Only:

@@ -15,7 +15,8 @@ func (c *Command) Counted(o Outcome) (counted map[int][]byte) {
 	return counted
 }
 
-// After returns a copy of c with its increments replaced by puts of the counted data, for [DB.Outcome].
+// After returns a copy of c in which each increment is replaced by a put of the resulting document. counted comes from
+// [Command.Counted], and the copy is meant for [DB.Outcome].
 func (c *Command) After(counted map[int][]byte) *Command {
 	after := *c
 	after.Ops = slices.Clone(c.Ops)

@@ -25,22 +25,22 @@ type Options struct {
 	// unavailable, every unclean shutdown causes a rebuild.
 	BootID string
 
-	window int    // for tests: how many ids of commands are remembered
-	bounds bounds // for tests: of the history
+	window int    // overrides dedupeWindow in tests
+	bounds bounds // overrides the history limits in tests
 }
 
 // DB is the state of one node. It is safe for concurrent use.
 type DB struct {
 	dir     string
 	window  int    // how many ids of commands are remembered; the same on all nodes
-	bounds  bounds // of the history; the same on all nodes
+	bounds  bounds // history limits; the same on all nodes
 	rebuilt string // why Open discarded the state
 
 	applying sync.Mutex // held by Apply, Restore and Close; guards handle against change
-	handle   *handle    // replaced under applying and mu
-	unmarked string     // boot id that is not in the dirty file, because the disk is full; or ""
+	handle   *handle    // replacing the handle requires both applying and mu
+	unmarked string     // the boot ID, if a full disk kept Open from writing the dirty file
 
-	mu     sync.Mutex // short: never held while anything waits
+	mu     sync.Mutex // never held across a blocking call
 	meta   meta
 	halted *HaltError
 	closed bool
@@ -57,7 +57,7 @@ type handle struct {
 	bolt    *bolt.DB
 	users   int
 	retired bool
-	drained chan struct{} // closed with the file; err is set then
+	drained chan struct{} // closed once the file is closed and err is set
 	err     error
 }
 
@@ -133,7 +133,7 @@ func (db *DB) Hash() string {
 
 // Changelog describes all changes so far.
 type Changelog struct {
-	// Index is that of the last applied entry.
+	// Index is the index of the last applied entry.
 	Index uint64
 	// Count is how many resources were put with new data or deleted.
 	Count uint64
@@ -141,7 +141,7 @@ type Changelog struct {
 	Hash string
 	// Latest is the id of the last command that changed something, in hexadecimal, or "".
 	Latest string
-	// LatestIndex is the log index of that command.
+	// LatestIndex is the log index of the command in Latest.
 	LatestIndex uint64
 }
 

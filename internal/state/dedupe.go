@@ -18,8 +18,8 @@ const dedupeWindow = 65_536
 // applied. The command is not applied now.
 var ErrForgotten = errors.New("the outcome of the command is no longer known")
 
-// forgotten rejects a command whose ID is unknown but may have been evicted, because IDs of entries after cmd.Since
-// have been. The result is the same on every node.
+// forgotten returns an error if cmd is too old to be deduplicated. That is the case once the ID of any entry after
+// cmd.Since has been evicted, because that entry may have been cmd itself. The result is the same on every node.
 func (m *meta) forgotten(cmd *Command) error {
 	if cmd.ID == [16]byte{} || cmd.Since >= m.forgot {
 		return nil
@@ -30,8 +30,8 @@ func (m *meta) forgotten(cmd *Command) error {
 	}
 }
 
-// A command ID is stored with its log index and, per operation, these flags and the version. Failed commands are not
-// recorded: they changed nothing, so a retry is a first attempt.
+// Flags of an operation's result. For deduplication, each command ID is stored with its log index and with the flags
+// and version of each operation. Failed commands are not stored: they changed nothing, so a retry can run normally.
 const (
 	flagCreated = 1
 	flagChanged = 2
@@ -40,7 +40,7 @@ const (
 // intendedWrite is the record that an operation was meant to write.
 type intendedWrite struct {
 	Record
-	counted bool // an increment, so Data is not the resulting value
+	counted bool // the operation is an increment, so Data is not the resulting value
 }
 
 // Outcome returns the outcome of a command that this node has applied, as [DB.Apply] would for a duplicate. known is

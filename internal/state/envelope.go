@@ -53,12 +53,12 @@ const (
 	changeData        protowire.Number = 5
 	changeMode        protowire.Number = 6
 	changeVersion     protowire.Number = 7
-	changeRef         protowire.Number = 8 // field, kind, namespace, name, fingerprint
-	changeClaim       protowire.Number = 9 // field, token, text
+	changeRef         protowire.Number = 8 // nested fields: field, kind, namespace, name, fingerprint
+	changeClaim       protowire.Number = 9 // nested fields: field, token, text
 	changeClusterID   protowire.Number = 10
 	changeFingerprint protowire.Number = 11
 	changeExpires     protowire.Number = 12
-	changeIncrement   protowire.Number = 13 // name, number
+	changeIncrement   protowire.Number = 13 // nested fields: name, amount
 )
 
 // envelope is a decoded log entry: a command, or a chunk, or a reference to chunks.
@@ -146,7 +146,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 	env := &envelope{}
 	cmd := &env.command
 	listed := 0 // how many changes are of the kind Listed
-	// Check the level first: fields may mean something else at a newer one.
+	// Check the feature level first, because a newer level may change the meaning of other fields.
 	if err := checkLevel(body[1:]); err != nil {
 		return nil, err
 	}
@@ -362,7 +362,8 @@ func decodeClaim(f field, claims *[]resource.Claim) error {
 	return err
 }
 
-// decodeStrings reads a message whose fields 1, 2, … are strings and appends what it filled.
+// decodeStrings decodes the string fields 1, 2, … of msg through the pointers in into, which point to fields of item.
+// It then appends item to list.
 func decodeStrings[T any](list []T, item *T, msg []byte, name string, into ...*string) ([]T, error) {
 	err := eachField(msg, func(f field) (err error) {
 		if int(f.number) > len(into) {

@@ -13,8 +13,8 @@ import (
 // ErrClosed is returned by operations on a closed [DB].
 var ErrClosed = errors.New("the state is closed")
 
-// ErrOutdated is wrapped by the error of a command with a resource that was validated against another one that has
-// since changed (see fingerprints.go). The caller can validate again and retry.
+// ErrOutdated means that a resource's dependency changed after the resource was validated against it (see
+// fingerprints.go). The command's error wraps ErrOutdated, and the caller can validate again and retry.
 var ErrOutdated = errors.New("a dependency of the resource changed after validation")
 
 // HaltError is the reason that this node stopped applying entries. Its state remains readable.
@@ -40,8 +40,8 @@ func (e *StorageError) Unwrap() error { return e.Err }
 // NoSpace reports whether err means that the disk is full. Existing data is intact, and the condition may be temporary.
 func NoSpace(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// OpError is the failure of one operation of a command. [errors.As] finds the first in an outcome's error; the joined
-// error that contains it has the others.
+// OpError is the failure of one operation of a command. An outcome's error wraps an OpError for each reported failure,
+// and [errors.As] finds the first.
 type OpError struct {
 	// Op is the position of the operation in the command.
 	Op int
@@ -63,7 +63,8 @@ func damaged(key resource.Key, err error) error {
 // maxReported limits how many failures one error reports.
 const maxReported = 100
 
-// err joins a plan's failures into one error, with the code of the first and the messages and fields of all.
+// err joins a plan's failures into one error. The error has the code of the first failure, and the messages and fields
+// of up to maxReported failures.
 func (p *plan) err(firstOp, ops int) error {
 	if len(p.failures) == 0 {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// A resource ceases to exist at its expiry time. Readers skip it based on their clock, and commands based on the
-// proposer's timestamp. Each command also deletes some expired resources, the same ones on every node.
+// A resource ceases to exist at its expiry time. Readers compare that time with the local clock, and commands compare
+// it with the proposer's timestamp. Each command also deletes some expired resources, the same ones on every node.
 
 // maxExpired limits how many expired resources one command deletes in addition to its own changes.
 const maxExpired = 500

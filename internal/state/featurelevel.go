@@ -53,7 +53,7 @@ const (
 	LevelDeny = 14
 )
 
-// levelOfData is the level that a resource needs, as it is stored.
+// levelOfData returns the feature level that a resource needs, given its stored data.
 func levelOfData(key resource.Key, data []byte) int {
 	if key.Kind == Candidate && key.Namespace != "" { // an older node looks for one candidate only
 		return max(LevelRollouts, levelOfCandidate(data))
@@ -70,17 +70,18 @@ func levelOfData(key resource.Key, data []byte) int {
 	return 1
 }
 
-// levelOfCandidate includes the level of the candidate's command, because every node serves a canary.
+// levelOfCandidate returns the feature level that a candidate record needs. This includes the level of the command
+// inside the record, because every node must understand that command to serve the canary.
 func levelOfCandidate(data []byte) int {
 	var record candidate.Record
 	if json.Unmarshal(data, &record) != nil {
 		return LevelTrials
 	}
 	cmd, err := Decode(record.Command)
-	if err != nil || record.Aborted != "" { // no node runs it
+	if err != nil || record.Aborted != "" { // no node serves this candidate
 		return LevelTrials
 	}
-	if record.Max4xx != nil { // an older leader would promote the canary without judging them
+	if record.Max4xx != nil { // an older leader would promote the canary without checking 4xx responses
 		return max(LevelDeny, levelOf(cmd.changes))
 	}
 	if record.Schedule != nil || record.Seed != "" {
@@ -123,7 +124,7 @@ func (c *Command) levelWith(changes []change) int {
 
 // Level is the [FeatureLevel] that all members must have before the command can be proposed.
 func (c *Command) Level() int {
-	level := c.levelWith(nil) // Decode turns the changes into the fields below
+	level := c.levelWith(nil) // c.changes is not needed: Decode copies it into the fields checked below
 	for _, op := range c.Ops {
 		level = max(level, op.changeType().level(), levelOfData(op.Key, op.Data), levelOfExpiry(expiryOf(op.Expires)))
 	}
@@ -141,7 +142,7 @@ func (c *Command) Level() int {
 // UsedLevel is the [FeatureLevel] that all members have agreed on, as far as this node has applied the log.
 func (db *DB) UsedLevel() int {
 	level := 1
-	_ = db.View(func(r *Reader) error { // a closed database has the lowest
+	_ = db.View(func(r *Reader) error { // a closed database reports level 1
 		record, found, err := r.Get(resource.Key{Kind: Setting, Name: "level"})
 		if err != nil || !found {
 			return err

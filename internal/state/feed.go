@@ -11,7 +11,7 @@ import (
 type Change struct {
 	Index   uint64
 	Keys    []resource.Key
-	Deleted []bool // of each key: whether the entry deleted the resource
+	Deleted []bool // Deleted[i] is true if the entry deleted Keys[i]
 }
 
 // feedSize is how many changes are kept for slow subscribers.
@@ -23,7 +23,7 @@ type feed struct {
 	mu         sync.Mutex
 	ring       [feedSize]Change
 	next       uint64        // how many changes were ever published
-	floor      uint64        // all changes with a higher index were published, since the last reset
+	floor      uint64        // index at open or at the last reset; only later changes were published
 	generation uint64        // counts resets
 	wake       chan struct{} // closed and replaced when there is something new
 	closed     bool
@@ -78,8 +78,8 @@ type Subscription struct {
 	resync     bool
 }
 
-// Subscribe follows the changes after index from: the index of the view that the subscriber has
-// read, see [Reader.Index].
+// Subscribe returns a subscription to the changes after the log index from. Pass the [Reader.Index] of the view that
+// the subscriber last read.
 func (db *DB) Subscribe(from uint64) *Subscription {
 	f := &db.feed
 	f.mu.Lock()

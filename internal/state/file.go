@@ -22,7 +22,7 @@ const dirtyFile = "dirty"
 // FileNames returns the names of all files that a state keeps in its directory.
 func FileNames() []string { return []string{FileName, FileName + ".new", dirtyFile} }
 
-// unknownBoot is written if the boot ID is unavailable. It never counts as a match.
+// unknownBoot is written if the boot ID is unavailable. A dirty file with this value always causes a rebuild.
 const unknownBoot = "unknown"
 
 // boltOptions returns the options for state.db. The file is not synced: the Raft log is, and the boot ID detects when
@@ -35,7 +35,7 @@ func boltOptions() *bolt.Options {
 		NoFreelistSync: true,
 		FreelistType:   bolt.FreelistMapType,
 	}
-	if bits.UintSize == 64 && runtime.GOOS != "windows" { // Windows extends the file to the map
+	if bits.UintSize == 64 && runtime.GOOS != "windows" { // Windows would grow the file to the mmap size
 		opts.InitialMmapSize = 1 << 30
 	}
 	return opts
@@ -60,7 +60,8 @@ func (db *DB) discard(reason string) error {
 }
 
 // openFile opens state.db if it is valid, and otherwise creates a new one. marked is the error from writing the dirty
-// file. Creating requires that file, so that an unsynced state never looks clean after a machine crash.
+// file. If marked is not nil, no new database is created: without the dirty file, an unsynced state would look clean
+// after a machine crash.
 func (db *DB) openFile(marked error) error {
 	if _, err := os.Stat(db.path()); err != nil && marked != nil {
 		return marked
@@ -126,7 +127,6 @@ func prepare(b *bolt.DB) (meta, error) {
 	return m, err
 }
 
-// create makes the buckets.
 func create(tx *bolt.Tx, m *meta) error {
 	for _, name := range allBuckets {
 		if _, err := tx.CreateBucketIfNotExists(name); err != nil {

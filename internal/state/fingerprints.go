@@ -13,7 +13,7 @@ import (
 // was validated against are current, and a fingerprint cannot change while any resource validated against the old one
 // exists.
 
-// checkFingerprints enforces both rules for one resource.
+// checkFingerprints enforces the two fingerprint rules above for one resource.
 func (p *plan) checkFingerprints(e *effect) error {
 	for _, r := range e.checked {
 		if r.Fingerprint == "" {
@@ -48,15 +48,16 @@ func (p *plan) left(key resource.Key) (*stored, error) {
 	return getStored(p.tx, key)
 }
 
-// checkedAgainst reports whether the command puts e validated against target's new fingerprint.
+// checkedAgainst reports whether the command stores e's resource and validated it against the new fingerprint of
+// target.
 func (e *effect) checkedAgainst(target *effect) bool {
 	return slices.ContainsFunc(e.checked, func(r resource.Reference) bool {
 		return r.Target == target.key && r.Fingerprint == target.new.fingerprint
 	})
 }
 
-// withoutFingerprints returns references in their stored form. The rules above guarantee that their fingerprints
-// equal those of the targets.
+// withoutFingerprints returns refs with their fingerprints cleared. They need not be stored, because checkFingerprints
+// guarantees that they equal the fingerprints of the targets.
 func withoutFingerprints(refs []resource.Reference) []resource.Reference {
 	if !slices.ContainsFunc(refs, func(r resource.Reference) bool { return r.Fingerprint != "" }) {
 		return refs

@@ -16,8 +16,8 @@ import (
 // contents are deduplicated by hash and stored when they are replaced; the current content is read from the resource
 // itself.
 
-// History limits. The oldest transactions are trimmed when a new one is added, based on its timestamp rather than a
-// clock. All nodes must trim alike, so changing these requires a new feature level.
+// History limits. The oldest transactions are trimmed when a new one is added, and their age is measured from the new
+// transaction's timestamp. All nodes must trim alike, so changing these requires a new feature level.
 const (
 	maxHistory      = 10_000
 	maxHistoryBytes = 64 << 20
@@ -30,9 +30,9 @@ type bounds struct{ count, bytes uint64 }
 
 // Transaction is a command that the history keeps.
 type Transaction struct {
-	// Index is the version that it assigned to the changed resources.
+	// Index is the version that the command assigned to the changed resources.
 	Index uint64
-	// Time is when it was made, UTC.
+	// Time is when the command was proposed, in UTC.
 	Time time.Time
 	Origin
 	// Changes lists the changed resources. It is empty for a backup restore, or if there is only a [CanaryEvent].
@@ -118,7 +118,8 @@ func (b *batch) addTransaction(t *Transaction, before []*stored) error {
 		}
 	}
 	value := t.encode()
-	if old := history.Get(indexKey(t.Index)); old != nil { // from another cluster, after a restore without Anew
+	if old := history.Get(indexKey(t.Index)); old != nil {
+		// After a restore without Anew, a transaction from another cluster can have the same index.
 		if err := b.forget(history, contents, indexKey(t.Index), old); err != nil {
 			return err
 		}
@@ -165,8 +166,8 @@ func (b *batch) forget(history, contents *bolt.Bucket, key, value []byte) error 
 	return history.Delete(key)
 }
 
-// count adds more to a content's reference count, and deletes the content at zero. data is needed only for the first
-// reference.
+// count adjusts the reference count of a stored content by the delta in more, and deletes the content when the count
+// reaches zero. data is needed only for the first reference.
 func (b *batch) count(contents *bolt.Bucket, of Content, data []byte, more int) error {
 	var users uint64
 	if value := contents.Get(of[:]); value != nil {
@@ -208,7 +209,7 @@ func decodeContent(value []byte) (users uint64, data []byte, err error) {
 const (
 	txTime     protowire.Number = 1
 	txOrigin   protowire.Number = 2
-	txRevision protowire.Number = 3 // kind, namespace, name, before, after, version
+	txRevision protowire.Number = 3 // nested fields: kind, namespace, name, before, after, version
 	txLarge    protowire.Number = 4
 )
 

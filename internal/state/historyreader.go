@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// History iterates over the transactions before an index, or all for 0, newest first. Iteration stops after an error.
+// History iterates, newest first, over the transactions whose index is less than before. If before is 0, it visits all
+// transactions. Iteration stops after an error.
 func (r *Reader) History(before uint64) iter.Seq2[*Transaction, error] {
 	return func(yield func(*Transaction, error) bool) {
 		bucket := r.tx.Bucket(bucketHistory)

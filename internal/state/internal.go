@@ -20,7 +20,7 @@ const (
 	File = "file"
 	// Setting is a cluster-wide setting; package raftstorage.
 	Setting = "setting"
-	// Candidate is a change that is tried before it is made; package change.
+	// Candidate is a pending change that is being tested before it takes effect; package change.
 	Candidate = "candidate"
 	// Listed records what the resource files of the nodes have listed; package change. It needs [LevelRollouts].
 	Listed = "listed"
@@ -31,7 +31,7 @@ const (
 var (
 	internalKinds = []string{DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part}
 	// clusterKinds are specific to one cluster. They are omitted from backups and survive a restore, except that a
-	// restore deletes all parts.
+	// restore deletes all [Part] resources.
 	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part}
 )
 

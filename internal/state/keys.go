@@ -31,8 +31,8 @@ var (
 	bucketIDOrder    = []byte("idorder")
 	bucketChunks     = []byte("chunks")
 	bucketChunkOrder = []byte("chunkorder")
-	bucketExpiries   = []byte("expiries") // made for the first resource that expires
-	bucketHistory    = []byte("history")  // made for the first transaction
+	bucketExpiries   = []byte("expiries") // created when the first resource with an expiry is stored
+	bucketHistory    = []byte("history")  // created when the first transaction is recorded
 	bucketContents   = []byte("contents")
 
 	allBuckets = [][]byte{

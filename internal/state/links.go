@@ -24,8 +24,8 @@ func (p *plan) checkUnused(e *effect) error {
 	return err
 }
 
-// linkedKinds returns the kinds of the resources that will refer to e: those that the command does not touch, and
-// touched ones for which count is true. Expired referrers are deleted instead.
+// linkedKinds returns the kinds of the resources that will refer to e after the command. A referrer that the command
+// touches is included only if count returns true for it. Expired referrers are left out and planned for deletion.
 func (p *plan) linkedKinds(e *effect, count func(*effect) bool) (map[string]bool, error) {
 	kinds := map[string]bool{}
 	// Find untouched referrers in the index, with one seek per source kind.
@@ -90,7 +90,7 @@ func splitSource(b []byte) (resource.Key, bool) {
 	return resource.Key{Kind: string(parts[0]), Namespace: string(parts[1]), Name: string(parts[2])}, true
 }
 
-// firstKind picks the kind that is reported.
+// firstKind picks the kind to name in an error message; see linkedFirst.
 func firstKind(kinds map[string]bool) string {
 	for _, name := range linkedFirst {
 		if kinds[name] {
@@ -134,8 +134,8 @@ func (p *plan) checkClaims(e *effect) {
 	}
 }
 
-// owner returns the name of a resource other than e that claims token after the command. If the command itself puts
-// both, the later one is rejected.
+// owner returns the name of a resource other than e that claims token after the command. If the command stores several
+// resources with the same claim, the first is the owner.
 func (p *plan) owner(e *effect, token string) (string, bool) {
 	if name := p.tx.Bucket(bucketClaims).Get(claimKey(e.key, token)); name != nil {
 		key := resource.Key{Kind: e.key.Kind, Namespace: e.key.Namespace, Name: string(name)}
@@ -168,8 +168,8 @@ func link(tx *bolt.Tx, key resource.Key, s *stored) error {
 	return linkAll(tx, []*effect{{key: key, new: s}})
 }
 
-// linkAll enters the new resources of some effects into the indexes, in the order of the index keys. bbolt splits a leaf
-// only when it commits, so any other order takes quadratic time.
+// linkAll adds the new value of each effect to the indexes, inserting references and claims in key order. bbolt splits
+// a leaf only when it commits, so any other order takes quadratic time.
 func linkAll(tx *bolt.Tx, effects []*effect) error {
 	type entry struct{ key, value []byte }
 	var refs, claims []entry

@@ -18,17 +18,17 @@ type meta struct {
 	format      uint64
 	index, term uint64 // last applied entry
 	clusterID   string
-	origin      string // what encrypted values are bound to, if not to clusterID
-	taken       int64  // of a backup only: when it was made, nanoseconds since 1970
-	writer      uint64 // of a backup only: the feature level of the release that made it
+	origin      string // the ID that encrypted values are bound to; "" means clusterID
+	taken       int64  // backups only: creation time in Unix nanoseconds
+	writer      uint64 // backups only: feature level of the release that wrote the backup
 	changes     uint64 // how many resources were changed, ever
 	hash        [sha256.Size]byte
 	latest      [16]byte // id of the last command that changed something
 	latestIndex uint64
 	ids         uint64 // how many command ids are remembered
-	forgot      uint64 // the last entry whose command id was forgotten
+	forgot      uint64 // log index of the newest command whose ID was evicted
 	chunkBytes  uint64
-	ahead       uint64 // by how much versions are ahead of the log, see [Command.Anew]
+	ahead       uint64 // offset from log indexes to versions; see [Command.Anew]
 	// history is how many transactions the history has, and historyBytes how large it is.
 	history, historyBytes uint64
 }
@@ -117,7 +117,7 @@ func decodeMeta(value []byte) (meta, error) {
 	return m, err
 }
 
-// sealID is what encrypted values are bound to.
+// sealID returns the cluster ID that encrypted values are bound to.
 func (m *meta) sealID() string { return cmp.Or(m.origin, m.clusterID) }
 
 // rename sets the cluster ID, unless id is empty.
@@ -134,16 +134,16 @@ func (m *meta) rename(id string) {
 // version returns the resource version assigned at a log index.
 func (m *meta) version(index uint64) uint64 { return index + m.ahead }
 
-// anew makes versions continue above both highest and the command's Unix time in microseconds. Any version assigned
-// by another cluster, or by this one in entries that it has lost, is lower.
+// anew implements [Command.Anew]. It raises the version offset so that new versions exceed highest and are at least the
+// command's Unix time in microseconds. They then exceed all versions assigned by other clusters or by lost log entries.
 func (m *meta) anew(cmd *Command, index, highest uint64) {
 	if cmd.Anew {
 		m.ahead = max(m.version(index), highest+1, uint64(max(cmd.Time.UnixMicro(), 0))) - index
 	}
 }
 
-// VersionOf is the version that a recent log entry gives to resources, and its index in the history. It is the
-// index of the entry until a restore or a recovery, see [Command.Anew].
+// VersionOf converts a recent log index to the resource version that the entry assigns. The version is also the entry's
+// index in the history. Versions equal log indexes until a restore or a recovery; see [Command.Anew].
 func (db *DB) VersionOf(entry uint64) uint64 { return entry + db.current().ahead }
 
 // EntryOf returns the log index that assigned a version, or 0 if it predates the last [Command.Anew].

@@ -48,7 +48,7 @@ func (o Origin) Keeps(ops []Op) bool {
 	return false
 }
 
-// maxOrigin is how many bytes of a name are kept.
+// maxOrigin is the length in bytes at which an author, a source or a canary detail is truncated.
 const maxOrigin = 256
 
 func (o *Origin) encode() []byte {

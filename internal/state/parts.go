@@ -92,10 +92,10 @@ type partReader struct {
 	cursor *bolt.Cursor
 	prefix []byte
 	next   []byte // key of the next part
-	value  []byte // its value
-	rest   []byte // of the part that is being read
+	value  []byte // stored value of the next part
+	rest   []byte // unread bytes of the current part
 	sum    hash.Hash
-	err    error // of a part that cannot be read
+	err    error // set once a part fails to decode
 }
 
 func newPartReader(tx *bolt.Tx, id string) *partReader {

@@ -10,31 +10,31 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// plan computes a command's effects on top of tx, without writing. [DB.Check] discards the plan, and Apply writes it
-// if there are no failures, so the two always agree.
+// plan computes a command's effects on top of tx, without writing. [DB.Check] discards the plan, and Apply writes it if
+// there are no failures, so the two always agree.
 //
-// Operations run in order on a copy, and each sees the effects of earlier ones. References, claims and "still linked"
-// are checked once, against the command's final state. Two routes can therefore swap paths, and a service can be
-// deleted together with its routes.
+// Operations run in order on a copy, and each sees the effects of earlier ones. References, claims and deletions of
+// resources in use are checked once, against the command's final state. Two routes can therefore swap paths, and a
+// service can be deleted together with its routes.
 type plan struct {
 	tx       *bolt.Tx
-	version  uint64 // of what is changed
+	version  uint64 // the version that changed resources get
 	now      time.Time
 	touched  map[resource.Key]*effect
-	order    []*effect // in the order of the first operation
+	order    []*effect // the effects, in the order in which they were first touched
 	results  []OpResult
 	failures []failure
 	cluster  string
-	claimed  map[string]*effect         // by the key of the claim: the first effect that has it
-	linked   map[resource.Key][]*effect // by the target of a reference: the effects that have it
+	claimed  map[string]*effect         // maps a claim key to the first effect that claims it
+	linked   map[resource.Key][]*effect // maps a resource to the effects that refer to it
 }
 
 // effect is what a command does to one resource.
 type effect struct {
 	key      resource.Key
-	old, new *stored              // nil: absent
-	checked  []resource.Reference // new's references with this command's fingerprints; nil unless put
-	op       int                  // the last operation on it
+	old, new *stored              // nil if the resource does not exist
+	checked  []resource.Reference // references of the put, including fingerprints; nil without a put
+	op       int                  // index of the last operation on the resource
 }
 
 // failure is the error of one operation.
@@ -60,7 +60,7 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 				p.fail(i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID))
 			}
 			p.cluster = c.clusterID
-			continue // not an Op, so it has no result
+			continue // a cluster-wide change is not an Op, so it has no result
 		}
 		if err := p.run(i, c); err != nil {
 			return nil, err
@@ -186,7 +186,7 @@ func (p *plan) checkLinks(e *effect) error {
 		if err != nil {
 			return err
 		}
-		// A target that this command deletes is reported there, as being in use.
+		// If this command deletes the target, checkUnused reports the error for that deletion instead.
 		if t := p.touched[r.Target]; !exists && (t == nil || t.old == nil) {
 			text := r.Target.Kind + " not found: " + r.Target.Name
 			p.fail(e.op, e.key, &resource.FieldError{Field: r.Field, Problem: text, Value: r.Target.Name, Sentence: text})
@@ -237,7 +237,7 @@ func (p *plan) apply() error {
 	return linkAll(p.tx, stored)
 }
 
-// getStored reads a resource with its links; nil if it does not exist.
+// getStored reads a resource, including its references and claims. It returns nil if the resource does not exist.
 func getStored(tx *bolt.Tx, key resource.Key) (*stored, error) {
 	kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind))
 	if kind == nil {

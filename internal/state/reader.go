@@ -29,7 +29,7 @@ func (db *DB) View(fn func(*Reader) error) error {
 	return h.bolt.View(func(tx *bolt.Tx) error { return fn(&Reader{tx, time.Now()}) }) //nolint:forbidigo // reads do not affect replicated state
 }
 
-// Get is [Reader.Get] in a view of its own.
+// Get opens a view and calls [Reader.Get].
 func (db *DB) Get(key resource.Key) (rec Record, found bool, err error) {
 	err = db.View(func(r *Reader) (err error) {
 		rec, found, err = r.Get(key)
@@ -38,8 +38,8 @@ func (db *DB) Get(key resource.Key) (rec Record, found bool, err error) {
 	return rec, found, err
 }
 
-// Load returns the resource with that key, and its record. from is a [DB] or a [Reader]. If there
-// is no such resource, obj is nil.
+// Load reads and decodes a resource from a [DB] or a [Reader], and also returns its record. If the resource does not
+// exist, obj is nil.
 func Load[T resource.Object](from getter, key resource.Key) (obj T, rec Record, err error) {
 	rec, found, err := from.Get(key)
 	if err != nil || !found {
@@ -79,16 +79,16 @@ func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, 
 	return fn(&Reader{tx, time.Now()}, changes, resync) //nolint:forbidigo // reads do not affect replicated state
 }
 
-// Index is the last entry that the state contains.
+// Index returns the index of the last log entry applied to this view.
 func (r *Reader) Index() uint64 {
 	m, err := readMeta(r.tx)
 	if err != nil {
-		return 0 // damaged since it was opened; a subscriber that starts at 0 rereads everything
+		return 0 // the metadata is corrupt; a subscriber that starts at 0 rereads everything
 	}
 	return m.index
 }
 
-// Get reads one resource; false if it does not exist. The record may be kept.
+// Get reads one resource and reports whether it exists. The record stays valid after the view ends.
 func (r *Reader) Get(key resource.Key) (Record, bool, error) {
 	bucket := r.tx.Bucket(bucketResources).Bucket([]byte(key.Kind))
 	if bucket == nil {
@@ -108,8 +108,8 @@ func (r *Reader) Get(key resource.Key) (Record, bool, error) {
 	return s.record(key), true, nil
 }
 
-// Claimant reads the resource of a kind and namespace that claims a token, see [resource.Claim]; false if
-// none does. The record may be kept.
+// Claimant reads the resource that claims token within a kind and namespace, and reports whether there is one; see
+// [resource.Claim]. The record stays valid after the view ends.
 func (r *Reader) Claimant(kind, namespace, token string) (Record, bool, error) {
 	key := resource.Key{Kind: kind, Namespace: namespace}
 	name := r.tx.Bucket(bucketClaims).Get(claimKey(key, token))
@@ -120,14 +120,14 @@ func (r *Reader) Claimant(kind, namespace, token string) (Record, bool, error) {
 	return r.Get(key)
 }
 
-// List reads the resources of a kind and namespace, ordered by namespace and name. Namespace "" is all of them. The
-// records may be kept. Iteration stops after an error.
+// List reads the resources of a kind and namespace, ordered by namespace and name. An empty namespace selects all
+// namespaces. The records stay valid after the view ends. Iteration stops after an error.
 func (r *Reader) List(kind, namespace string) iter.Seq2[Record, error] {
 	return r.Filter(kind, namespace, nil)
 }
 
-// Filter is like List, but skips resources for which may returns false. may receives the raw stored value, which
-// contains the JSON, so it can reject a resource much faster than decoding would.
+// Filter is like List, but skips resources that the predicate rejects. The predicate receives the raw stored value,
+// which contains the JSON, so it can reject a resource much faster than decoding would.
 func (r *Reader) Filter(kind, namespace string, may func(stored []byte) bool) iter.Seq2[Record, error] {
 	var prefix []byte
 	if namespace != "" {
@@ -166,7 +166,8 @@ func (r *Reader) Count(kind, namespace, prefix string) int {
 	return n
 }
 
-// list reads the resources whose keys in the database begin with prefix, from a key on.
+// list iterates over the resources whose database keys begin with prefix. It seeks to the key in from, and then skips
+// offset resources.
 func (r *Reader) list(ctx context.Context, kind string, prefix, from []byte, offset int, may func([]byte) bool) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		bucket := r.tx.Bucket(bucketResources).Bucket([]byte(kind))

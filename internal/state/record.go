@@ -16,10 +16,10 @@ type Record struct {
 	Data []byte
 	// CreatedAt is when the resource was first stored, UTC.
 	CreatedAt time.Time
-	// UpdatedAt is when it last changed, UTC.
+	// UpdatedAt is when the resource last changed, in UTC.
 	UpdatedAt time.Time
-	// Version grows with every change. It is the index of the log entry that last changed it, plus an offset after
-	// [Command.Anew].
+	// Version grows with every change. It is the index of the log entry that last changed the resource, plus an offset
+	// after [Command.Anew].
 	Version uint64
 	// Fingerprint is the fingerprint of the [resource.Object], or "".
 	Fingerprint string

@@ -40,7 +40,7 @@ func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 		if err == nil {
 			db.swap(r.fresh, r.meta)
 			*outcome = r.outcome
-			return nil // whether the rename is durable does not matter: the log has the entry
+			return nil // the rename need not be synced, because the entry can be replayed from the log
 		}
 	case errors.As(err, &unknown):
 		err = &HaltError{Index: e.Index, Reason: err.Error()}
@@ -70,7 +70,7 @@ type replacement struct {
 	entry   Entry
 	cmd     *Command
 	restore *Restore
-	meta    meta // of the old state at first, then of the new one
+	meta    meta // starts as the old state's metadata, and is updated for the new state
 	old     *bolt.DB
 	fresh   *bolt.DB
 	outcome Outcome
@@ -136,7 +136,8 @@ type contentError struct{ err error }
 func (e *contentError) Error() string { return e.err.Error() }
 func (e *contentError) Unwrap() error { return e.err }
 
-// check verifies the whole backup. refused rejects the command; err is a database error or is caused by a newer format.
+// check verifies the whole backup. A non-nil refused is the reason to reject the command. err reports a database
+// failure or a backup in a newer format.
 func (r *replacement) check(tx *bolt.Tx) (backup meta, refused, err error) {
 	in := newPartReader(tx, r.restore.ID)
 	var highest uint64
@@ -156,7 +157,7 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, refused, err error) {
 	switch {
 	case in.err != nil:
 		return backup, nil, in.err
-	case !in.matches(r.restore.Sum): // checked before err, which missing parts would cause
+	case !in.matches(r.restore.Sum): // must precede the checks of err, because missing parts also set err
 		return backup, &resource.Error{Code: resource.Conflict, Message: "parts of the backup are missing: another one was restored at the same time"}, nil
 	case errors.As(err, &unknown):
 		return backup, nil, err
@@ -253,7 +254,7 @@ func (r *replacement) keep(l *loader, tx *bolt.Tx) error {
 	return tx.Bucket(bucketChunks).ForEach(func(k, v []byte) error { return l.add(sectionChunk, k, v) })
 }
 
-// describe updates the old state's metadata for the new state.
+// describe updates the hash, indexes, change count and seal ID in r.meta to reflect the restore.
 func (r *replacement) describe(backup meta) {
 	m := &r.meta
 	h := sha256.New()

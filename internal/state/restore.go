@@ -39,7 +39,7 @@ func (db *DB) Restore(r io.Reader) error {
 // file are not interrupted.
 func (db *DB) swap(b *bolt.DB, m meta) {
 	old := db.handle
-	db.hashes.reset(m) // before [DB.HashAt] looks for it
+	db.hashes.reset(m) // must come first, so that [DB.HashAt] has the hash once the new index is visible
 	db.mu.Lock()
 	db.handle, db.meta = &handle{bolt: b, drained: make(chan struct{})}, m
 	db.mu.Unlock()
@@ -160,7 +160,7 @@ func (l *loader) put(s section, key, value []byte) error {
 		return l.putHistory(bucketHistory, s, key, value)
 	case sectionContent:
 		return l.putHistory(bucketContents, s, key, value)
-	default: // sectionChunk, as readSnapshot lets no others pass
+	default: // sectionChunk; readSnapshot rejects unknown sections
 		header, data, err := cutChunkHeader(value)
 		if err != nil {
 			return err

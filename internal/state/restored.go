@@ -17,9 +17,9 @@ type Restored struct {
 	// ClusterID and Index identify the state that was backed up.
 	ClusterID string `json:"cluster"`
 	Index     uint64 `json:"index"`
-	// Taken is when it was made, UTC.
+	// Taken is when the backup was made, in UTC.
 	Taken time.Time `json:"taken"`
-	// At is when it was restored, UTC.
+	// At is when the backup was restored, in UTC.
 	At time.Time `json:"at"`
 	// Version is the index of the restore in the history.
 	Version uint64 `json:"-"`
@@ -27,7 +27,7 @@ type Restored struct {
 
 func restoredKey() resource.Key { return resource.Key{Kind: Setting, Name: "restored"} }
 
-// LastRestore describes the backup that was restored last; false if there was none.
+// LastRestore describes the most recently restored backup. found is false if no backup was ever restored.
 func (db *DB) LastRestore() (restored Restored, found bool, err error) {
 	err = db.View(func(r *Reader) error {
 		rec, ok, err := r.Get(restoredKey())

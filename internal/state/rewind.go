@@ -15,17 +15,17 @@ const maxRewindBytes = 32 << 20
 // a request began. It is local to the node, and empty outside of rehearsals.
 type rewindLog struct {
 	mu      sync.Mutex
-	until   time.Time // zero if nothing is kept
-	floor   uint64    // the changes after this index are complete
+	until   time.Time // when recording ends; zero if recording is off
+	floor   uint64    // every change after this index is in entries
 	entries []rewindEntry
 	size    int
 }
 
-// rewindEntry is the value of a resource before the log entry index.
+// rewindEntry holds the value that a resource had before the log entry at index changed it.
 type rewindEntry struct {
 	index  uint64
 	key    resource.Key
-	record *Record // nil if it did not exist
+	record *Record // nil if the resource did not exist
 }
 
 func (e rewindEntry) size() int {
@@ -36,8 +36,8 @@ func (e rewindEntry) size() int {
 	return overhead + len(e.key.Name) + len(e.record.Data)
 }
 
-// AllowRewind makes [DB.Rewind] work from the current index on, for commands made up to the given time. The zero time
-// ends that.
+// AllowRewind starts recording previous values for [DB.Rewind] at the current index. Recording ends with the first
+// command whose timestamp is after until. Passing the zero time ends it immediately.
 func (db *DB) AllowRewind(until time.Time) {
 	db.applying.Lock()
 	defer db.applying.Unlock()
@@ -50,8 +50,8 @@ func (db *DB) AllowRewind(until time.Time) {
 	l.until = until
 }
 
-// note keeps what a plan replaces. It is called before the transaction commits, so the log covers whatever a reader
-// has seen.
+// note records the values that p is about to replace. It runs before the transaction commits, so every change that a
+// reader can see is already recorded.
 func (l *rewindLog) note(index uint64, p *plan) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,8 +79,9 @@ func (l *rewindLog) note(index uint64, p *plan) {
 	}
 }
 
-// Rewind returns the values at index of the selected documents and collections that have changed since; nil for those
-// that did not exist. Call it after opening the view that it corrects. It returns false if they are no longer known.
+// Rewind returns the values that the selected documents and collections had at index. The map contains only resources
+// that have changed since, with nil for a resource that did not exist then. The boolean is false if the values are no
+// longer recorded. To overlay the result on a view, open the view before calling Rewind.
 func (db *DB) Rewind(index uint64, selected func(resource.Key) bool) (map[resource.Key]*Record, bool) {
 	l := &db.rewind
 	l.mu.Lock()

@@ -22,8 +22,8 @@ import (
 //	body      zstd: records, each a length as uvarint and a message; a length of 0; the count of
 //	          records as 8 bytes; the SHA-256 of everything before it, uncompressed
 //
-// A record is a section, a key and a value. Sections come in the order of their numbers, and the
-// keys of a section in theirs. Indexes are derived, and so omitted.
+// A record is a section, a key and a value. Records are sorted by section number and then by key.
+// Indexes are omitted, because they can be rebuilt from the records.
 const (
 	snapshotMagic   = "dgatesnp"
 	backupMagic     = "dgatebak"
@@ -46,17 +46,17 @@ const (
 
 // SnapshotHeader describes a snapshot or a backup.
 type SnapshotHeader struct {
-	// Index and Term are those of the last entry in it.
+	// Index and Term identify the last log entry that the snapshot includes.
 	Index, Term uint64
-	// ClusterID names the cluster that it belongs to.
+	// ClusterID identifies the cluster that the snapshot was taken from.
 	ClusterID string
-	// SealID is what the encrypted values in it are bound to, see [DB.SealID].
+	// SealID is the ID that the snapshot's encrypted values are bound to; see [DB.SealID].
 	SealID string
 	// Taken is when a backup was made, UTC. It is zero for a snapshot.
 	Taken time.Time
 	// Level is the [FeatureLevel] that the resources of a backup need. Only [VerifyBackup] sets it.
 	Level int
-	// WriterLevel is the [FeatureLevel] of the release that made a backup, or 0 if that was below 14.
+	// WriterLevel is the [FeatureLevel] of the release that made a backup. It is 0 for releases below level 14.
 	WriterLevel int
 }
 
@@ -148,7 +148,7 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 	if err != nil {
 		return err
 	}
-	defer enc.Close() // a second call is harmless; errors are reported by the one below
+	defer enc.Close() // closing twice is harmless, and the Close below reports errors
 	body := bufio.NewWriterSize(enc, 64<<10)
 	out := &recordWriter{w: body, sum: sum}
 	if err := sections(out); err != nil {

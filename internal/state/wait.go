@@ -44,9 +44,9 @@ func (w *waiters) close() {
 	w.waiting = nil
 }
 
-// Wait blocks until index is applied on this node, ctx is done (its cause is returned), or the
-// state is closed ([ErrClosed]). Wait for indexes that a command was applied at: those of raft's
-// own entries may never be reported.
+// Wait blocks until index is applied on this node, ctx is done (its cause is returned), or the state is closed
+// ([ErrClosed]). Pass only the index of a command. Raft's internal entries never reach the state, so waiting for one
+// may block forever.
 func (db *DB) Wait(ctx context.Context, index uint64) error {
 	w := &db.waiters
 	w.mu.Lock()
@@ -77,12 +77,12 @@ func (db *DB) Wait(ctx context.Context, index uint64) error {
 	}
 }
 
-// minAnew separates log indexes from versions assigned after [Command.Anew], which are at least the Unix time in
-// microseconds.
+// minAnew is a threshold that distinguishes two kinds of version. Log indexes stay below it. Versions assigned after
+// [Command.Anew] are above it, because they start at the Unix time in microseconds.
 const minAnew = 1 << 48
 
-// WaitVersion is like [DB.Wait], but also takes the result of [DB.VersionOf] on any node, even if this one has yet
-// to apply the restore that preceded it.
+// WaitVersion is like [DB.Wait], but also accepts a version that [DB.VersionOf] returned on any node. It works even if
+// this node has not yet applied the restore that made versions jump.
 func (db *DB) WaitVersion(ctx context.Context, version uint64) error {
 	if version < minAnew {
 		return db.Wait(ctx, version)

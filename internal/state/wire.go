@@ -12,8 +12,8 @@ import (
 // bytes on every node and in every version (which generated code does not promise), and decoding must detect unknown
 // fields instead of keeping them silently.
 
-// Unknown fields numbered ignorable or higher are skipped. An unknown lower field means that a newer version wrote
-// something that cannot be ignored.
+// ignorable is the lowest field number that a decoder may skip if it does not know the field. An unknown field with a
+// lower number is an error, because it holds essential data from a newer version.
 const ignorable protowire.Number = 100
 
 // checksumField is the last field of messages that are stored: a CRC-32C of all bytes before it.
@@ -28,7 +28,8 @@ func (e *unknownError) Error() string { return e.what }
 
 func unknownf(format string, args ...any) error { return &unknownError{fmt.Sprintf(format, args...)} }
 
-// field is one decoded field: num holds varint and fixed values, data those with a length.
+// field is one decoded protobuf field. Varint and fixed-size values are in num, and length-delimited values are in
+// data.
 type field struct {
 	number protowire.Number
 	typ    protowire.Type

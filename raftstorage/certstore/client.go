@@ -30,13 +30,14 @@ type Client struct {
 	locks map[string][]*borrowed
 }
 
-// borrowed is a lock that the other process holds on this one's behalf.
+// borrowed is a lock that the serving process holds on behalf of this client.
 type borrowed struct {
 	id   uint64
-	body io.Closer // as long as it is open, the lock is held
+	body io.Closer // the lock is held until this response body is closed
 }
 
-// Dial finds the process that has the store in dir open. The error is [ErrNobody] if there is none.
+// Dial connects to the process that has opened the store in dir. The error wraps [ErrNobody] if there is no such
+// process.
 func Dial(ctx context.Context, dir string) (*Client, error) {
 	c := &Client{dir: dir, locks: map[string][]*borrowed{}}
 	c.http = &http.Client{Transport: &http.Transport{

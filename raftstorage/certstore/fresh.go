@@ -16,11 +16,11 @@ type freshness struct {
 	start   time.Time
 
 	mu      sync.Mutex
-	running *asking // in progress, so too old for a new caller
-	next    *asking // starts when running is done
+	running *asking // the barrier in progress, which began too early for new callers to share
+	next    *asking // the queued barrier, which starts when the running one is done
 }
 
-// asking is one barrier.
+// asking is one barrier call, whose result several readers can wait for.
 type asking struct {
 	done chan struct{}
 	err  error
@@ -34,7 +34,8 @@ func (f *freshness) now() int64 {
 // wrote records a local write, which suggests that other nodes may be writing too.
 func (f *freshness) wrote() { f.written.Store(f.now()) }
 
-// check runs a barrier if name needs one. It reports whether one succeeded, so that a miss is worth retrying.
+// check waits for a barrier if name is an ACME challenge or this node has written recently. It returns true if a
+// barrier succeeded, in which case a lookup that found nothing is worth repeating.
 func (f *freshness) check(ctx context.Context, name string) bool {
 	if !isChallenge(name) && f.now()-f.written.Load() > int64(recent) {
 		return false

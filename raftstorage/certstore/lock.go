@@ -53,7 +53,8 @@ func (s *Storage) TryLock(ctx context.Context, name string) (bool, error) {
 }
 
 // Unlock implements [certmagic.Storage]. A lost lock or a closed store is not an error. It waits at most 2 s, after
-// which the release continues in the background. Later calls then barely wait, because there can be many at shutdown.
+// which the release continues in the background. After a failure, the next calls use a much shorter timeout, because a
+// shutdown can release many locks.
 func (s *Storage) Unlock(ctx context.Context, name string) error {
 	k := s.locks.take(name)
 	if k == nil {
@@ -99,7 +100,7 @@ func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Durati
 	return nil
 }
 
-// state reports whether the named lock is held, and otherwise returns the lost one, if any.
+// state reports whether this node still holds the named lock. If the lock was lost, state returns it as lost.
 func (h *held) state(name string) (lost *raftstorage.Lock, live bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -112,7 +113,7 @@ func (h *held) state(name string) (lost *raftstorage.Lock, live bool) {
 	return lost, false
 }
 
-// replace puts a lock in the place of one that was lost.
+// replace substitutes k for the lost lock, or appends k if the lost lock is not listed.
 func (h *held) replace(name string, lost, k *raftstorage.Lock) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -128,8 +129,8 @@ func (h *held) replace(name string, lost, k *raftstorage.Lock) {
 
 func (h *held) add(name string, k *raftstorage.Lock) { h.replace(name, nil, k) }
 
-// take removes and returns the lock to release. If one was lost and another caller on this node has acquired it since,
-// the lost one comes first, as both callers will unlock.
+// take removes and returns the oldest lock with the given name. There can be several if one caller lost the lock and
+// another caller on this node has acquired it since. Each caller will unlock once.
 func (h *held) take(name string) *raftstorage.Lock {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -31,7 +31,7 @@ func cleanDir(key string) (string, error) {
 	return name, nil
 }
 
-// parents are the directories that a value is in.
+// parents returns all ancestor directories of name, outermost first.
 func parents(name string) (dirs []string) {
 	for i, c := range name {
 		if c == '/' {

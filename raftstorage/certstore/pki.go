@@ -13,15 +13,15 @@ import (
 )
 
 // authorities keeps nodes that start together from each creating a CA of the same name. Caddy loads the CA of `tls
-// internal` without a lock and creates it if it is missing, as four values of which the intermediate key is the last.
-// So the first node to find no CA holds a lock until that key is stored.
+// internal` without a lock and creates it if it is missing. It stores four values, ending with the intermediate key. So
+// the first node to find no CA holds a lock until that key is stored.
 type authorities struct {
 	mu     sync.Mutex
-	making map[string]*raftstorage.Lock // by the directory of the authority
+	making map[string]*raftstorage.Lock // locks of the CAs that this node is creating, by CA directory
 }
 
 const (
-	// makeTimeout is how long the lock is held at most.
+	// makeTimeout is the longest that a node holds the lock for creating a CA.
 	makeTimeout = time.Minute
 	// leaderTimeout is how long a node that must create a CA waits for a leader.
 	leaderTimeout = time.Minute
@@ -39,14 +39,15 @@ func isBeginning(name string) bool {
 	return base == "root.crt" || base == "intermediate.crt"
 }
 
-// isKey reports whether name is a CA key. Caddy loads it once the certificate exists, but stores it slightly later.
+// isKey reports whether name is a CA key. Caddy expects the key as soon as the certificate exists, but stores the key
+// slightly after the certificate.
 func isKey(name string) bool {
 	base := path.Base(name)
 	return base == "root.key" || base == "intermediate.key"
 }
 
-// begin handles a miss. For a CA file it waits for the CA's lock and reports whether another node has created the file.
-// If a certificate is still missing, it keeps the lock while this node creates the CA.
+// begin is called when Load does not find name. For a CA file it waits for the CA's lock and reports whether another
+// node has created the file. If a certificate is still missing, it keeps the lock while this node creates the CA.
 func (s *Storage) begin(ctx context.Context, name string) (made bool, err error) {
 	dir, ok := authorityOf(name)
 	if !ok || !isBeginning(name) && !isKey(name) || s.authorities.has(dir) {
@@ -91,7 +92,7 @@ func (a *authorities) hold(dir string, k *raftstorage.Lock) {
 	})
 }
 
-// stored releases the CA's lock if name is its last file.
+// stored releases a CA's lock if name is the intermediate key, the last CA file that Caddy writes.
 func (a *authorities) stored(name string) {
 	dir, ok := authorityOf(name)
 	if !ok || path.Base(name) != "intermediate.key" {

@@ -11,14 +11,15 @@ import (
 	"strconv"
 )
 
-// SocketName is the socket in the data directory on which the process that has the store open serves other processes of
-// the same user.
+// SocketName is the name of a Unix socket in the data directory. The process that has opened the store listens on it to
+// serve other processes of the same user.
 const SocketName = "dgate.sock"
 
 // maxSocketPath is the portable limit on the length of a socket path.
 const maxSocketPath = 100
 
-// atSocket calls use with the path of the socket, or with a short one for the same file.
+// atSocket passes the socket's path to use. If the path is too long for a socket, it passes a shorter alias under
+// /proc/self/fd.
 func atSocket(dir string, use func(path string) error) error {
 	path := filepath.Join(dir, SocketName)
 	if len(path) <= maxSocketPath {
@@ -44,7 +45,7 @@ func listen(dir string) (l net.Listener, err error) {
 		if l, err = net.Listen("unix", path); err != nil { //nolint:noctx // does not block
 			return err
 		}
-		l.(*net.UnixListener).SetUnlinkOnClose(false) // the /proc path may name another file by then
+		l.(*net.UnixListener).SetUnlinkOnClose(false) // by the time of Close, the /proc path may name another file
 		if err := os.Chmod(path, 0o600); err != nil {
 			return errors.Join(err, l.Close())
 		}

@@ -41,9 +41,9 @@ const (
 )
 
 const (
-	// recent is how long after a local write a miss triggers a barrier.
+	// recent is the period after a local write in which a lookup that finds nothing is retried after a barrier.
 	recent = 5 * time.Second
-	// checkTimeout bounds that barrier.
+	// checkTimeout is the timeout of a read barrier, and of a ping to the serving process.
 	checkTimeout = 2 * time.Second
 	// unlockTimeout bounds the wait for an unlock, which then continues in the background.
 	unlockTimeout = 2 * time.Second
@@ -52,8 +52,8 @@ const (
 // deleteAtOnce is how many values one command deletes.
 const deleteAtOnce = 5_000
 
-// Storage is a [certmagic.Storage]. Use one per node, because Unlock finds locks by name in it. It is safe for
-// concurrent use.
+// Storage is a [certmagic.Storage]. Use one per node, because Unlock finds only the locks that the same Storage
+// acquired. It is safe for concurrent use.
 type Storage struct {
 	node Node
 	keys Keys
@@ -98,7 +98,7 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	return ended(ctx, err)
 }
 
-// store tries once.
+// store makes one attempt to write a value.
 func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 	data, err := s.encode(ctx, name, value)
 	if err != nil {
@@ -181,8 +181,7 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 	return value, nil
 }
 
-// Delete implements [certmagic.Storage]: a directory goes with everything below it. The root cannot
-// be deleted.
+// Delete implements [certmagic.Storage]. Deleting a directory deletes everything below it. The root cannot be deleted.
 func (s *Storage) Delete(ctx context.Context, key string) error {
 	name, err := clean(key)
 	if err != nil {
@@ -202,7 +201,8 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 			return nil
 		}
 		s.fresh.wrote()
-		if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed { // lost a race
+		if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed {
+			// Another caller deleted one of the values first.
 			err = s.node.Barrier(ctx)
 		}
 		if err != nil {
@@ -211,7 +211,7 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 	}
 }
 
-// ended adds ctx.Err to err if ctx is done, because certmagic checks for that and not for the cause.
+// ended adds ctx.Err to err if ctx is done, because certmagic checks for ctx.Err and not for the context's cause.
 func ended(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil || errors.Is(err, ctx.Err()) {
 		return err
@@ -261,8 +261,8 @@ func notExist(op, name string) error { return pathError(op, name, fs.ErrNotExist
 
 func pathError(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
 
-// probes holds the values that certmagic writes before each order to test the storage. They stay on this node, because
-// acquiring the order's lock proves as much and costs less.
+// probes holds the values that certmagic writes before each order to test the storage. They are not replicated, because
+// acquiring the order's lock already proves that the cluster accepts writes.
 type probes struct {
 	mu     sync.Mutex
 	values map[string][]byte

@@ -77,7 +77,7 @@ func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (
 			keys = append(keys, key)
 		}
 	}
-	if !recursive { // the case in TLS handshakes
+	if !recursive { // TLS handshakes take this faster path
 		for key, err := range r.Level(ctx, state.File, "", prefix) {
 			if err != nil {
 				return nil, err

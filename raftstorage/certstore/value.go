@@ -19,7 +19,7 @@ const field = "value"
 // errFormat reports a value that is corrupt or was written by a newer version.
 var errFormat = errors.New("the stored value is of an unknown format")
 
-// encode returns the stored form of a value. Probes are encrypted too, to test the keyring.
+// encode returns the stored form of a value. Certmagic's test values are encrypted too, to test the keyring.
 func (s *Storage) encode(ctx context.Context, name string, value []byte) ([]byte, error) {
 	if isPublic(name) {
 		return append([]byte{plain}, value...), nil

@@ -17,7 +17,7 @@ import (
 const memberLabel = "dgate/raft/ca/v1"
 
 const (
-	// dnsName is in every certificate that we sign.
+	// dnsName is the DNS name in every node certificate derived from a secret.
 	dnsName = "dgate-cluster"
 	// leafLife is a certificate's validity from its creation. leafSkew backdates it, for clocks that are behind.
 	leafLife = 30 * 24 * time.Hour
@@ -47,7 +47,7 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 		BasicConstraintsValid: true,
 		MaxPathLenZero:        true,
 		KeyUsage:              x509.KeyUsageCertSign,
-		SubjectKeyId:          public[:20], // the library's own choice has changed between versions
+		SubjectKeyId:          public[:20], // set explicitly, because the crypto/x509 default varies between Go versions
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {

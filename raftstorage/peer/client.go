@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 )
 
-// client sends requests to other ports. It has one connection to each address.
+// client sends RPCs to the cluster ports of other nodes. It keeps one connection per address.
 type client struct {
 	port *Port
 	http *http.Transport // settings only; we pool the connections ourselves
@@ -19,7 +19,7 @@ type client struct {
 	conns map[string]*link // by address
 }
 
-// link is a connection to one address, or the attempt to get one.
+// link is a connection to one address. The dial may still be in progress.
 type link struct {
 	ready chan struct{} // closed when conn and err are set
 	conn  *http.ClientConn
@@ -81,7 +81,7 @@ func (c *client) reserve(ctx context.Context, address string) (*link, error) {
 		if l.conn.Reserve() == nil || l.conn.Err() == nil && l.conn.InFlight() >= fewStreams {
 			return l, nil
 		}
-		c.drop(address, l) // closed, or closing after its last request
+		c.drop(address, l) // the connection is closed, or will close after its last request
 	}
 }
 
@@ -102,7 +102,7 @@ func (c *client) link(address string) *link {
 	return l
 }
 
-// open dials the connection that l's waiters share.
+// open dials address, stores the result in l, and wakes the requests that are waiting for it.
 func (c *client) open(address string, l *link) {
 	l.conn, l.err = c.http.NewClientConn(c.port.ctx, "http", address)
 	if l.err != nil {
@@ -135,7 +135,7 @@ func (c *client) renew() {
 				l.conn.SetStateHook(endIdle)
 				endIdle(l.conn)
 			}
-		default: // still dialing for its waiters; the idle timeout closes it
+		default: // the dial is still in progress; the idle timeout closes this connection later
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// complainEvery is how often at most the same reason is logged.
+// complainEvery is the minimum interval between log messages with the same reason.
 const complainEvery = 10 * time.Second
 
 // complaints rate-limits logs about rejected connections.

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// conn is a connection tracked by its port. It must not look like a *tls.Conn, or net/http would expect "h2" in it.
+// conn is a connection tracked by its port. It must not look like a *tls.Conn, or net/http would require the ALPN
+// protocol "h2".
 type conn struct {
 	net.Conn // the TLS connection once the handshake is done
 
@@ -19,9 +20,9 @@ type conn struct {
 	protocol string
 	layer    *layer // nil for RPC connections
 	from     netip.Addr
-	shaking  bool // counted as a handshake; p.mu
-	counted  bool // counted as a connection for its protocol; p.mu
-	settled  bool // the handshake is done, and so peer is known; p.mu
+	shaking  bool // counted in port.handshakes; guarded by port.mu
+	counted  bool // counted in port.accepted; guarded by port.mu
+	settled  bool // the handshake is done, so peer is set; guarded by port.mu
 	once     sync.Once
 }
 
@@ -107,7 +108,7 @@ func ended(err error) error {
 	return err
 }
 
-// feed is a listener whose connections are delivered to it.
+// feed is a net.Listener that accepts the connections passed to its deliver method.
 type feed struct {
 	addr  net.Addr
 	conns chan net.Conn

@@ -28,10 +28,10 @@ type Credentials struct {
 	trust   *trust // nil until UseSecrets or UseFiles
 	leaf    *tls.Certificate
 	made    time.Time  // when leaf was made, if we signed it
-	signer  *authority // nil with files
-	files   *files     // nil with secrets
+	signer  *authority // nil if the credentials come from files
+	files   *files     // nil if the credentials come from secrets
 	problem error
-	ports   map[*Port]bool // that use these credentials
+	ports   map[*Port]bool // the ports that use these credentials
 }
 
 // NewCredentials returns credentials for a server of a cluster. Every handshake fails until UseSecrets or UseFiles is
@@ -40,9 +40,11 @@ func NewCredentials(cluster, serverID string) *Credentials {
 	return &Credentials{cluster: cluster, serverID: serverID, now: time.Now}
 }
 
-// UseSecrets trusts the members that know one of the secrets, and signs with the current one. To change the secret of a
-// running cluster, reload all nodes three times: with the new one as a previous one, with the two swapped, and without
-// the old one. The last step also closes the connections of peers that know only the old one.
+// UseSecrets trusts the members that know any of the secrets, and signs this node's certificate with current.
+//
+// To rotate the secret of a running cluster, reload all nodes three times. First add the new secret to previous, then
+// swap the old and new secrets, and finally remove the old secret. The last step also closes the connections of peers
+// that know only the old secret.
 func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	if err := c.check(); err != nil {
 		return err
@@ -81,7 +83,7 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	return nil
 }
 
-// serve registers or unregisters a port for trust changes.
+// serve subscribes p to changes of the trusted CAs, or unsubscribes it if the flag is false.
 func (c *Credentials) serve(p *Port, is bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,7 +120,7 @@ func (c *Credentials) check() error {
 	return nil
 }
 
-// present returns the trust and certificate for a new handshake, renewing or reloading them if due.
+// present returns the trust rules and certificate for a new handshake, renewing or reloading them if due.
 func (c *Credentials) present() (*trust, *tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +130,8 @@ func (c *Credentials) present() (*trust, *tls.Certificate, error) {
 		return nil, nil, errors.New("the cluster has no secret (option secret of the cluster block)")
 	case c.files != nil:
 		c.reread(now)
-	case now.Sub(c.made) > leafRenew || now.Before(c.made.Add(-leafSkew/2)): // or the clock was set back
+	case now.Sub(c.made) > leafRenew || now.Before(c.made.Add(-leafSkew/2)):
+		// The certificate is due for renewal, or the clock was set back.
 		leaf, err := c.signer.leaf(c.cluster, c.serverID, now)
 		if err != nil {
 			return nil, nil, fmt.Errorf("certificate of this node: %w", err)
@@ -153,7 +156,7 @@ func (c *Credentials) config(peerIs x509.ExtKeyUsage, protocols []string, who *v
 		// No resumption: a session could outlive the trust in a secret.
 		SessionTicketsDisabled: true,
 		ClientAuth:             tls.RequireAnyClientCert,
-		InsecureSkipVerify:     true, //nolint:gosec // VerifyConnection does it, for both sides
+		InsecureSkipVerify:     true, //nolint:gosec // VerifyConnection verifies the peer
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return leaf, nil },
 		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return leaf, nil },
 		VerifyConnection: func(state tls.ConnectionState) error {

@@ -25,8 +25,8 @@ func (e *Error) Error() string { return fmt.Sprintf("peer %s: %v", e.Address, e.
 // Unwrap gives the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// NotSent reports whether an error of [Port.Client] or of a raft connection's Dial means that the request certainly
-// never reached the peer. Otherwise it may have been executed.
+// NotSent reports whether err guarantees that a request never reached the peer. err comes from [Port.Client] or from
+// dialing a raft connection. If NotSent returns false, the request may have been executed.
 func NotSent(err error) bool {
 	_, ok := errors.AsType[*Error](err)
 	return ok
@@ -47,14 +47,14 @@ const (
 	reasonUs          = "refused by the peer"
 )
 
-// refusal is the reason that a connection was rejected. In text, "it" is the peer.
+// refusal is the reason that a connection was rejected. The message in the text field refers to the peer as "it".
 type refusal struct {
 	reason string
 	text   string
 	err    error
 }
 
-// errChanged returns the error for a peer that lost its trust during the handshake.
+// errChanged returns the error for a peer whose certificate stopped being trusted during the handshake.
 func errChanged() error {
 	return &refusal{reason: reasonSecret, text: "its certificate is no longer accepted"}
 }
@@ -119,9 +119,8 @@ func gone(err error) bool {
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// Refusal says why a peer that was reached and this node do not accept each other: their secrets,
-// the names of their clusters, their certificates or their clocks differ. It names the option, and
-// is "" for every other error.
+// Refusal explains an authentication failure between this node and a peer: their secrets, cluster names, certificates
+// or clocks do not match. The text names the option to check. For any other error, Refusal returns "".
 func Refusal(err error) string {
 	r, ok := errors.AsType[*refusal](err)
 	if !ok {

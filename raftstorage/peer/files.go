@@ -25,14 +25,14 @@ const filesCheck = time.Second
 type Files struct {
 	// CA contains the certificates of the CAs that sign member certificates.
 	CA string
-	// Cert and Key are the certificate of this node, followed by intermediate ones, and its key.
+	// Cert is the file with this node's certificate, followed by any intermediates. Key is the file with its private
+	// key.
 	Cert, Key string
-	// VerifyName is a DNS name that every member's certificate must be for, or a URI that it must
-	// have. Default: any.
+	// VerifyName is a DNS name or URI that every member's certificate must match. By default, any name is accepted.
 	VerifyName string
 }
 
-// files is a set of files as it was read.
+// files tracks the loaded PKI files, so that changes to them can be detected.
 type files struct {
 	paths   Files
 	stamps  [3]fileStamp
@@ -161,7 +161,7 @@ func readPEM(path string) ([]*pem.Block, error) {
 	return blocks, nil
 }
 
-// load reads the files and checks that they fit together.
+// load reads the files and checks that peers with the same CA would accept this node's certificate.
 func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, error) {
 	authorities, pair, err := f.Read()
 	if err != nil {

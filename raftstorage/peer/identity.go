@@ -14,7 +14,7 @@ import (
 // Identity is a peer's identity according to its certificate. Members trust each other: any that knows the secret can
 // issue a certificate with any ID.
 type Identity struct {
-	// Cluster is the name of the cluster, always that of this node.
+	// Cluster is the peer's cluster name, which always equals this node's.
 	Cluster string
 	// ServerID is the id of the peer. With a custom PKI, whose certificates need not name servers, it is taken from the
 	// header [ServerIDHeader].
@@ -40,12 +40,12 @@ func From(ctx context.Context) Identity {
 type trust struct {
 	cluster string
 	members *x509.CertPool
-	roots   map[string]bool // the certificates in members
+	roots   map[string]bool // the DER encodings of the CA certificates in members
 	own     bool            // a custom PKI, whose certificates need not name the cluster
-	name    string          // with own: a DNS name, or a URI, that certificates must have
+	name    string          // custom PKI only: the DNS name or URI that certificates must have
 }
 
-// Sides of a connection.
+// The key usages required of the server and client sides of a connection.
 const (
 	asServer = x509.ExtKeyUsageServerAuth
 	asClient = x509.ExtKeyUsageClientAuth
@@ -54,7 +54,7 @@ const (
 // verified is an authenticated peer.
 type verified struct {
 	Identity
-	roots []string // the root certificates that its chains end in
+	roots []string // the root certificates of the peer's verified chains
 }
 
 // holds reports whether an accepted peer is still trusted.
@@ -142,7 +142,8 @@ func (t *trust) checkName(leaf *x509.Certificate) error {
 	return nil
 }
 
-// named reads the cluster and the server id from a certificate. Until it is verified, use them only in error messages.
+// named reads the cluster and the server id from a certificate. Until the certificate is verified, use the results only
+// in error messages.
 func named(cert *x509.Certificate) (cluster, serverID string) {
 	for _, uri := range cert.URIs {
 		if id, ok := strings.CutPrefix(uri.Path, "/node/"); ok && id != "" && uri.Scheme == "dgate" {
@@ -157,7 +158,7 @@ func expired(err error) bool {
 	return ok && invalid.Reason == x509.Expired
 }
 
-// explain says in terms of the configuration why a certificate was not accepted.
+// explain converts a certificate verification error into a message that points to the likely misconfiguration.
 func (t *trust) explain(leaf *x509.Certificate, err error, now time.Time) error {
 	if expired(err) {
 		text := "its certificate expired"

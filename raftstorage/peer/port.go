@@ -87,11 +87,11 @@ type Port struct {
 
 	mu         sync.Mutex
 	closed     bool
-	conns      map[*conn]struct{} // accepted and dialed
+	conns      map[*conn]struct{} // all inbound and outbound connections
 	perIP      map[netip.Addr]int
 	handshakes int
-	accepted   map[string]int // by protocol
-	raft       *layer         // nil: raft does not run
+	accepted   map[string]int // number of inbound connections, by protocol
+	raft       *layer         // nil while raft is not running
 }
 
 // Listen opens the port. The credentials may change while it is open.
@@ -125,9 +125,9 @@ func keepAliveConfig() net.KeepAliveConfig {
 // Addr is where the port listens.
 func (p *Port) Addr() net.Addr { return p.listener.Addr() }
 
-// Client is for requests to other ports, as https://host:port/path. It keeps one connection to
-// each, for all requests at once, notices within about five seconds when the other side is gone,
-// and follows no redirects. Requests have no time limit but that of their context. See [NotSent].
+// Client returns an HTTP client for requests to other nodes, with URLs of the form https://host:port/path. It
+// multiplexes requests over one connection per peer, detects a dead peer within about five seconds, and follows no
+// redirects. A request is limited only by its context. See also [NotSent].
 func (p *Port) Client() *http.Client {
 	return &http.Client{
 		Transport:     p.client,
@@ -158,7 +158,7 @@ func (p *Port) Close() error {
 	p.closeConns(func(*conn) bool { return true })
 
 	done := make(chan struct{})
-	go func() { // ends with the last handler
+	go func() { // exits when the last handler returns
 		p.wg.Wait()
 		close(done)
 	}()
@@ -305,7 +305,8 @@ const (
 	answerAbsent  answer = 'A' // this protocol is not being served
 )
 
-// settle counts a connection after its handshake and returns the function that delivers it.
+// settle checks the per-protocol limit after a handshake and counts the connection. It returns the status byte to send,
+// and a function that hands the connection to raft or the RPC server.
 func (p *Port) settle(c *conn) (answer, func(net.Conn) bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -333,7 +334,7 @@ func (p *Port) deliverRaft(c *conn) bool {
 	return c.layer.feed.deliver(newSteady(c, p.options.StallTimeout, true))
 }
 
-// endHandshake uncounts a handshake. p.mu is held.
+// endHandshake removes c from the count of handshakes in progress. The caller holds p.mu.
 func (p *Port) endHandshake(c *conn) {
 	if c.shaking {
 		c.shaking = false
@@ -341,7 +342,7 @@ func (p *Port) endHandshake(c *conn) {
 	}
 }
 
-// forget uncounts a connection.
+// forget stops tracking c and removes it from all connection counts.
 func (p *Port) forget(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

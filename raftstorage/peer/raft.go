@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// layer is the raft side of a port.
+// layer implements raft.StreamLayer on a Port.
 type layer struct {
 	*feed
 	port   *Port
-	ctx    context.Context // of the connections that it dials
+	ctx    context.Context // canceled by Close, to abort dials in progress
 	cancel context.CancelFunc
 }
 
@@ -22,9 +22,9 @@ type advertised string
 func (advertised) Network() string  { return "tcp" }
 func (a advertised) String() string { return string(a) }
 
-// Raft opens the stream layer for a raft.NetworkTransport. Without one, raft connections are rejected. Each call opens
-// a new layer and closes the previous one; closing it closes its connections, both those that were accepted and those
-// that were dialed, which the transport does not do.
+// Raft opens the stream layer for a raft.NetworkTransport. While no layer is open, the port rejects raft connections.
+// Each call opens a new layer and closes the previous layer. Closing a layer closes all its inbound and outbound
+// connections, because raft's transport does not.
 func (p *Port) Raft() raft.StreamLayer {
 	var addr net.Addr = advertised(p.options.Advertise)
 	if p.options.Advertise == "" {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// secretSize is how long a secret that is not a passphrase must be, in bytes.
+	// secretSize is the minimum size in bytes of a secret given as hexadecimal or base64.
 	secretSize = 32
 	// minPassphrase is how long a passphrase must be, in bytes.
 	minPassphrase = 16
@@ -32,11 +32,11 @@ const (
 
 // Secret is what the members of a cluster share. It prints as "**redacted**".
 type Secret struct {
-	text string // as it was given
+	text string // the secret as configured
 	key  []byte // nil for a passphrase
 
 	mu    sync.Mutex
-	roots map[string][]byte // by cluster, of a passphrase
+	roots map[string][]byte // caches the stretched passphrase, by cluster name
 }
 
 // NewSecret makes a secret of 32 random bytes.
@@ -44,7 +44,8 @@ func NewSecret() *Secret {
 	key := make([]byte, secretSize)
 	for {
 		rand.Read(key) //nolint:errcheck // never fails, by contract
-		// About one in a thousand lacks a character class, such as digits, and would parse as a passphrase.
+		// About one encoded key in a thousand lacks a character class, such as digits, and would parse as a passphrase.
+		// Such a key is discarded.
 		if s, err := ParseSecret(base64.RawURLEncoding.EncodeToString(key)); err == nil && bytes.Equal(s.key, key) {
 			return s
 		}
@@ -92,8 +93,8 @@ func isHex(text string) bool {
 	return text != "" && strings.Trim(text, decimals+"abcdefABCDEF") == ""
 }
 
-// isBase64 reports whether text looks like base64 of random bytes. Words run together do not, as they lack digits or
-// capitals, and are treated as a passphrase.
+// isBase64 reports whether text looks like base64 of random bytes. It requires digits and letters of both cases, so
+// that words run together are treated as a passphrase.
 func isBase64(text string) bool {
 	return strings.Trim(text, decimals+lowers+uppers+"+/-_") == "" &&
 		strings.ContainsAny(text, decimals) && strings.ContainsAny(text, lowers) && strings.ContainsAny(text, uppers)
@@ -109,14 +110,14 @@ func decodeBase64(text string) ([]byte, error) {
 // Text is the secret as [ParseSecret] reads it, for a file or a token. It is not redacted.
 func (s *Secret) Text() string { return s.text }
 
-// Derive returns the key for one purpose in one cluster, by HKDF-SHA256. The label says which, such as "dgate/kek/v1".
-// For a passphrase, the first call for a cluster takes about a tenth of a second and 64 MiB.
+// Derive returns the key for one purpose in one cluster, by HKDF-SHA256. The label names the purpose, such as
+// "dgate/kek/v1". For a passphrase, the first call for a cluster takes about a tenth of a second and 64 MiB.
 func (s *Secret) Derive(cluster, label string) [32]byte {
 	key, err := hkdf.Key(sha256.New, s.root(cluster), []byte(cluster), label, 32)
-	if err != nil { // only for more than 8,160 bytes, or in a FIPS mode for a short root
+	if err != nil { // HKDF fails only for output over 8,160 bytes, or for short key material in FIPS mode
 		key = nil
 	}
-	return [32]byte(key) // panics rather than continue with a known key
+	return [32]byte(key) // panics if key is nil, rather than returning a predictable key
 }
 
 // root returns the input key material for a cluster.

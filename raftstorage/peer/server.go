@@ -22,7 +22,7 @@ const (
 	pingAfter    = 3 * time.Second
 	pingTimeout  = 2 * time.Second
 	serverIdle   = 5 * time.Minute
-	clientIdle   = 2 * time.Minute // sooner than the server, so that it does not close under a request
+	clientIdle   = 2 * time.Minute // below serverIdle, so that the server never closes a connection as a request starts
 )
 
 func http2Config(stall time.Duration) *http.HTTP2Config {
@@ -53,14 +53,14 @@ type server struct {
 
 	mu      sync.Mutex
 	closed  bool
-	serving sync.WaitGroup // connections and requests
+	serving sync.WaitGroup // counts open connections and running requests
 }
 
 func newServer(p *Port) *server {
 	s := &server{port: p, feed: newFeed(p.Addr())}
 	s.http = &http.Server{
 		Handler:           s,
-		ReadHeaderTimeout: p.options.HandshakeTimeout, // for the first bytes
+		ReadHeaderTimeout: p.options.HandshakeTimeout, // limits the wait for a connection's first bytes
 		IdleTimeout:       serverIdle,
 		MaxHeaderBytes:    maxHeader,
 		Protocols:         onlyHTTP2(),
@@ -110,7 +110,7 @@ func (s *server) close() {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	s.http.Close() //nolint:errcheck // closes the feed, which has no errors, and connections
+	s.http.Close() //nolint:errcheck // best effort; closing the listener never fails
 }
 
 // serverLog is the error log of net/http, which reports handler panics, for example.

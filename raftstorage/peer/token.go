@@ -12,14 +12,14 @@ import (
 // tokenPrefix is what tokens begin with; the digit is the version of the format.
 const tokenPrefix = "dgate1"
 
-// Token is all that a node needs to join a cluster, as one word to copy:
+// Token holds everything that a node needs to join a cluster. Its text form is a single string:
 // "dgate1:<cluster>:<secret>:<address>,<address>".
 type Token struct {
 	// Cluster is the name of the cluster.
 	Cluster string
-	// Secret is the text of its secret, so the token is secret too.
+	// Secret is the text of the cluster's secret, so the token must be kept secret too.
 	Secret string
-	// Addresses are those of members, as host:port.
+	// Addresses lists the addresses of members, as host:port.
 	Addresses []string
 }
 

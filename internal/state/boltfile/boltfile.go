@@ -53,7 +53,7 @@ type file struct {
 	r        io.ReaderAt
 	size     int64
 	pageSize int64
-	high     uint64 // pages from here on do not exist
+	high     uint64 // high-water mark: all valid page IDs are lower
 	seen     []uint64
 	used     int64
 }
@@ -99,7 +99,8 @@ func check(r io.ReaderAt, size int64) (Report, error) {
 func (c *file) readMeta() (root uint64, err error) {
 	var newest uint64
 	found := false
-	// Page 0 holds the page size. In case it is damaged, try page 1 at every possible size.
+	// Page 0 holds the page size. In case page 0 is damaged, also look for page 1 at the offset of every possible page
+	// size.
 	for _, at := range c.metaOffsets() {
 		buf := make([]byte, headerSize+64)
 		if _, err := c.r.ReadAt(buf, at); err != nil {
@@ -177,7 +178,7 @@ func (c *file) readPage(id uint64) (*page, error) {
 	return p, nil
 }
 
-// tree verifies the pages below id: keys in order, all at least low and below high.
+// tree verifies the subtree rooted at page id. Its keys must be sorted and lie in the range [low, high).
 func (c *file) tree(id uint64, low, high []byte, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("page %d is nested too deeply", id)
@@ -214,7 +215,7 @@ func (c *file) branch(p *page, low, high []byte, depth int) error {
 	if low != nil && bytes.Compare(keys[0], low) < 0 || high != nil && bytes.Compare(keys[p.count-1], high) >= 0 {
 		return fmt.Errorf("page %d: keys are out of bounds", p.id)
 	}
-	p.data = nil // not needed below
+	p.data = nil // release the page's memory before recursing
 	for i := range keys {
 		next := high
 		if i+1 < len(keys) {
@@ -261,7 +262,7 @@ func (c *file) leaf(p *page, id uint64, low, high []byte, depth int) error {
 	return nil
 }
 
-// bucket verifies a nested bucket: a tree of its own, or one page inside of the value.
+// bucket verifies a nested bucket, which is either a separate tree or a single page stored inline in value.
 func (c *file) bucket(id uint64, value []byte, depth int) error {
 	if len(value) < 16 {
 		return fmt.Errorf("page %d: a bucket is truncated", id)

@@ -14,10 +14,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 )
 
-// CommitFile is the name of a [CommitIndex] in the data directory.
+// CommitFile is the name of the [CommitIndex] file in the data directory.
 const CommitFile = "commit-index"
 
-// commitSize is the size of that file: an index and its CRC-32. It lies within one sector, which disks write atomically.
+// commitSize is the size of the commit index file, which holds an index and its CRC-32. The file fits in one sector, so
+// disks write it atomically.
 const commitSize = 12
 
 // CommitIndex durably records how much of the log is committed, which raft keeps only in memory. It is overwritten in
@@ -26,12 +27,13 @@ type CommitIndex struct {
 	path string
 
 	mu    sync.Mutex
-	file  *os.File // nil until it is first overwritten
+	file  *os.File // opened by the first in-place write
 	index uint64
 	valid bool
 }
 
-// ReadCommitIndex reads the file in d. One that is missing or damaged is replaced by the next Advance.
+// ReadCommitIndex reads the commit index file in d. A missing or damaged file is not an error; the next Advance
+// replaces it.
 func ReadCommitIndex(d Dir) (*CommitIndex, error) {
 	c := &CommitIndex{path: d.path(CommitFile)}
 	f, err := os.Open(c.path)
@@ -97,7 +99,8 @@ func (c *CommitIndex) write(data []byte) (err error) {
 	return syncData(c.file)
 }
 
-// Reset durably deletes the record, because it does not describe the log. It must not run concurrently with Advance.
+// Reset durably deletes the recorded index, for when it no longer matches the log. Reset must not run concurrently with
+// Advance.
 func (c *CommitIndex) Reset() error {
 	if _, ok := c.Get(); !ok {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
 )
 
-// A raft.db never shrinks by itself. One that is large and mostly free is rewritten at start.
+// raft.db never shrinks by itself, so it is rewritten at startup if it is large and mostly free space.
 const (
 	CompactSize = 256 << 20 // bytes; smaller files are left alone
 	compactTx   = 4 << 20   // bytes per transaction while copying
@@ -21,8 +21,8 @@ const (
 // wasteful reports whether a file is worth compacting.
 func wasteful(r boltfile.Report, size int64) bool { return r.Size > size && r.Used < r.Size/2 }
 
-// compactLog rewrites raft.db and returns the old file, which keeps other processes out until the
-// caller has opened the new one and closes it.
+// compactLog rewrites raft.db and returns the old database, still open. Its file lock keeps other processes out, so the
+// caller must close it only after opening the new file.
 func compactLog(d Dir) (old *bolt.DB, err error) {
 	path, temp := d.path(LogFile), d.path(LogFile)+".compact"
 	err = Safely(func() (err error) {

@@ -35,7 +35,7 @@ const (
 	SnapshotDir = "snapshots"
 )
 
-// Log is an open raft.db. The lock that keeps other processes out is that of raft.db; node.lock only names the holder.
+// Log is an open raft.db. The file lock on raft.db keeps other processes out; node.lock only names the holder.
 type Log struct {
 	*raftboltdb.BoltStore
 	info os.FileInfo
@@ -48,8 +48,8 @@ func (f *Log) Moved() (moved bool, err error) {
 	return err != nil || !os.SameFile(info, f.info), err
 }
 
-// LogOptions are those of raft.db. Without the free list on disk, an append to a file that has
-// been shortened costs kilobytes instead of megabytes.
+// LogOptions returns the bbolt options for raft.db. The free list is not written to disk: after old entries are
+// deleted, it would make each append write megabytes instead of kilobytes.
 func LogOptions(readOnly bool) *bolt.Options {
 	return &bolt.Options{
 		Timeout:        time.Second,
@@ -79,7 +79,7 @@ func OpenLog(d Dir) (*Log, error) {
 		case err != nil:
 			return nil, err
 		default:
-			defer old.Close() // it was only read from; the new file is locked by then
+			defer old.Close() // the old file was only read, and the new file is locked before this runs
 		}
 	}
 	opened, err := openBolt(d, report.Size == 0)
@@ -117,8 +117,8 @@ func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
 // isTimeout reports whether err means that another process holds the database lock.
 func isTimeout(err error) bool { return err != nil && strings.Contains(err.Error(), "timeout") }
 
-// checkLog verifies raft.db before bbolt trusts it. It holds the shared lock meanwhile, so that
-// the file of another process that writes to it is not taken for a damaged one.
+// checkLog verifies raft.db before bbolt trusts it. It holds the shared lock meanwhile, so that writes by another
+// process are not mistaken for damage.
 func checkLog(d Dir) (report boltfile.Report, err error) {
 	path := d.path(LogFile)
 	info, err := os.Stat(path)
@@ -145,7 +145,8 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 	return report, errors.Join(err, shared.Close())
 }
 
-// DamagedLog wraps err with the remedy. The log is the only file that cannot be rebuilt locally.
+// DamagedLog wraps err in a [DamageError] that advises restoring a backup. The log is the only file that cannot be
+// rebuilt locally.
 func (d Dir) DamagedLog(err error) error {
 	return Damaged(fmt.Errorf("%s is damaged and was left as it is; restore the data directory from a backup: %w", d.path(LogFile), err))
 }
@@ -173,9 +174,10 @@ func writeLock(d Dir) error {
 	return nil
 }
 
-// inUseError names the process that holds the directory, if the PID file does.
+// inUseError returns the error for a directory that another process has locked. It includes the process ID if the PID
+// file has one.
 func inUseError(d Dir) error {
-	text, _ := os.ReadFile(d.path(LockFile)) // without it the message is shorter
+	text, _ := os.ReadFile(d.path(LockFile)) // on error, the message omits the PID
 	pid, since, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
 	if _, err := strconv.Atoi(pid); err != nil {
 		return fmt.Errorf("the data directory %s is in use by another process: stop it, or set another data_dir", d.Path)

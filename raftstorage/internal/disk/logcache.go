@@ -6,13 +6,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Bounds of the entries that are kept in memory for followers that are nearly up to date.
+// Limits of the log cache, which serves followers that are nearly up to date.
 const (
 	cachedEntries = 512
-	cachedSize    = 64 << 10 // bytes; larger ones are read from the file
+	cachedSize    = 64 << 10 // maximum bytes per entry; larger entries are read from the file
 )
 
-// LogCache is the log with its newest entries in memory.
+// LogCache wraps a log store and caches its newest entries in memory.
 type LogCache struct {
 	raft.LogStore
 

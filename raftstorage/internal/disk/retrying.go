@@ -63,7 +63,7 @@ func (s *RetryingStore) Failed() error {
 	return s.failing()
 }
 
-// failing is Failed for callers that hold s.mu.
+// failing is like Failed, but the caller must hold s.mu.
 func (s *RetryingStore) failing() error {
 	var errs []error
 	for _, f := range s.failures {
@@ -72,8 +72,8 @@ func (s *RetryingStore) failing() error {
 	return errors.Join(errs...)
 }
 
-// WhileWorking returns a context that is canceled on the first failure, with that as its cause. It supports one caller
-// at a time.
+// WhileWorking returns a context that is canceled on the first storage failure, with the failure as its cause. It
+// supports one caller at a time.
 func (s *RetryingStore) WhileWorking(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.mu.Lock()
@@ -110,7 +110,7 @@ func (s *RetryingStore) Stalled() error {
 // failsSooner divides Stall to give the timeout for a failing disk.
 const failsSooner = 8
 
-// Note records that something failed, or with nil that it works again.
+// Note records that the named operation failed with err. A nil err records that the operation works again.
 func (s *RetryingStore) Note(what string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,7 +130,7 @@ func (s *RetryingStore) Note(what string, err error) {
 	}
 }
 
-// Blocked notes that the state cannot be written, or that it can again.
+// Blocked records whether writes to the state are currently failing; see [RetryingStore.Stalled].
 func (s *RetryingStore) Blocked(blocked bool) {
 	if !blocked {
 		s.blocked.Store(nil)
@@ -172,8 +172,8 @@ func Safely(op func() error) (err error) {
 	return op()
 }
 
-// call runs op for raft. If the store is closed while op is still failing, it exits the calling goroutine: that belongs
-// to raft, which is shutting down and would panic on an error.
+// call runs op for raft. If the store is closed while op is still failing, it exits the calling goroutine. The
+// goroutine belongs to raft, which is shutting down and would panic on an error.
 func (s *RetryingStore) call(what string, op func() error) error {
 	if !s.running.Load() {
 		return Safely(op)

@@ -14,14 +14,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// snapshotsKept is how many raft keeps.
+// snapshotsKept is the number of snapshots that raft retains on disk.
 const snapshotsKept = 2
 
 // Snapshots wraps raft's snapshot store. It makes the files private and hides damaged snapshots, because raft trusts
 // the newest one.
 type Snapshots struct {
 	raft.SnapshotStore
-	dir string // "" in memory
+	dir string // empty for an in-memory snapshot store
 
 	mu     sync.Mutex
 	hidden []string
@@ -52,7 +52,7 @@ func removeUnfinished(dir string) error {
 	return nil
 }
 
-// Hide leaves a snapshot where it is, but does not list it any more.
+// Hide excludes a snapshot from List without deleting its files.
 func (s *Snapshots) Hide(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -26,7 +26,7 @@ type Host interface {
 type Bootstrapper struct {
 	host   Host
 	pledge *Pledge
-	failed int // rounds in which a promise could not be collected
+	failed int // number of rounds in which some server's promise could not be collected
 }
 
 // New returns a Bootstrapper for host, whose promises are kept in pledge.
@@ -48,7 +48,7 @@ type fate struct {
 	State string `json:"state"`
 }
 
-// The fates of proposals.
+// The values of fate.State.
 const (
 	fateOpen   = "open"
 	fateGone   = "gone"
@@ -82,11 +82,13 @@ func (f *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
 	return f.ask(ctx, *held, seen.Waiting)
 }
 
-// choose picks the reachable servers with the lowest IDs. Only the lowest proposes; the others get a reason to wait.
+// choose picks the members of a new cluster: the reachable servers with the lowest IDs. Only the server with the lowest
+// ID may propose. If this server must wait, why gives the reason.
 func (f *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
 	self, expect := f.host.Self()
 	all := append([]Server{self}, seen.Waiting...)
-	all = slices.DeleteFunc(all, func(s Server) bool { return s.Address == "" }) // still starting
+	// A server without an address is still starting.
+	all = slices.DeleteFunc(all, func(s Server) bool { return s.Address == "" })
 	slices.SortFunc(all, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
 	all = slices.CompactFunc(all, func(a, b Server) bool { return a.ID == b.ID })
 	if len(all) < expect {
@@ -125,7 +127,7 @@ func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) 
 	}
 	why := "the cluster is not formed yet: " + strings.Join(missing, "; ")
 	if ctx.Err() != nil {
-		return why, nil // our own restart is not a failure of the others
+		return why, nil // this server is stopping or restarting, so the round does not count as failed
 	}
 	if f.failed++; f.failed < patience {
 		return why, nil
@@ -134,8 +136,8 @@ func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) 
 	return why, f.withdraw(ctx, p)
 }
 
-// withdraw permanently abandons our proposal and releases the servers that promised. One that misses the release finds
-// out through ask. A proposal that is already being bootstrapped cannot be withdrawn.
+// withdraw permanently abandons our proposal and releases the servers that promised. A server that misses the message
+// finds out when it next polls; see ask. A proposal that is already being bootstrapped cannot be withdrawn.
 func (f *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
 	if err := f.pledge.release(p.Cluster); err != nil {
 		return err
@@ -143,7 +145,7 @@ func (f *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
 	self, _ := f.host.Self()
 	for _, server := range p.Servers {
 		if server.ID != self.ID {
-			_ = f.host.Call(ctx, server.Address, methodRelease, p, nil) // see above
+			_ = f.host.Call(ctx, server.Address, methodRelease, p, nil) // best effort: the server also polls
 		}
 	}
 	return nil
@@ -154,7 +156,7 @@ func (f *Bootstrapper) ask(ctx context.Context, p Proposal, waiting []Server) (s
 	proposer, _ := p.find(p.Proposer)
 	for _, w := range waiting {
 		if w.ID == p.Proposer {
-			proposer = w // its address is newer
+			proposer = w // w has the proposer's current address
 		}
 	}
 	why := fmt.Sprintf("%s forms the cluster", p.Proposer)

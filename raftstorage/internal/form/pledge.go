@@ -24,15 +24,15 @@ type Server struct {
 }
 
 // Proposal is a cluster that is to be formed. Only the proposer ever bootstraps it, and only when all of its servers
-// have promised to be in no other.
+// have promised to join no other cluster.
 type Proposal struct {
 	// Cluster is the id that the cluster will have.
 	Cluster string `json:"cluster"`
 	// Proposer is the id of the server that made the proposal.
 	Proposer string `json:"proposer"`
-	// Number counts the proposals of a proposer: a later one replaces those before.
+	// Number is the proposer's sequence number. A proposal replaces the same proposer's earlier proposals.
 	Number uint64 `json:"number"`
-	// Servers are all of them, the proposer included, by id.
+	// Servers lists all members of the proposed cluster, including the proposer, sorted by ID.
 	Servers []Server `json:"servers"`
 }
 
@@ -48,9 +48,9 @@ func (p *Proposal) find(id string) (Server, bool) {
 type Promises struct {
 	// Number is the number of this server's last proposal.
 	Number uint64 `json:"number,omitempty"`
-	// Promised is the proposal that it has agreed to, or nil.
+	// Promised is the proposal that this server has agreed to, or nil.
 	Promised *Proposal `json:"promised,omitempty"`
-	// Joining is the id of the cluster that it has asked to join, or "".
+	// Joining is the id of the cluster that this server has asked to join, or "".
 	Joining string `json:"joining,omitempty"`
 	// Dropping is true while this server discards its own one-node cluster.
 	Dropping bool `json:"dropping,omitempty"`
@@ -58,7 +58,7 @@ type Promises struct {
 	Recovering string `json:"recovering,omitempty"`
 }
 
-// Cluster is the id of the cluster that a server is bound to, or "".
+// Cluster returns the ID of the cluster that these promises commit the server to, or "".
 func (v Promises) Cluster() string {
 	switch {
 	case v.Recovering != "":
@@ -73,14 +73,14 @@ func (v Promises) Cluster() string {
 
 // Pledge stores a server's promises. Each is synced to disk before a peer learns of it.
 type Pledge struct {
-	path string // "" in memory
+	path string // empty if the promises are kept only in memory
 
 	mu       sync.Mutex
 	promises Promises
 	begun    string // the proposal being bootstrapped, which can no longer be withdrawn
 }
 
-// Open reads the promises of a server, if it has made any; with path "" they are kept in memory.
+// Open reads a server's promises from path, if the file exists. If path is "", promises are kept only in memory.
 func Open(path string) (*Pledge, error) {
 	p := &Pledge{path: path}
 	if path == "" {
@@ -149,7 +149,7 @@ func (p *Pledge) promise(asked Proposal) error {
 	})
 }
 
-// propose makes a proposal of our own with a new number and promises it.
+// propose creates this server's next proposal, and records the server's own promise to join it.
 func (p *Pledge) propose(self string, servers []Server) (made Proposal, err error) {
 	err = p.Change(func(v *Promises) error {
 		if bound := v.Cluster(); bound != "" {
@@ -163,8 +163,9 @@ func (p *Pledge) propose(self string, servers []Server) (made Proposal, err erro
 	return made, err
 }
 
-// Begin runs fn to bootstrap our own proposal, unless that was withdrawn. From then on it cannot be withdrawn, because
-// fn may have failed halfway.
+// Begin calls fn to bootstrap the cluster that this server proposed. It fails if the proposal was withdrawn. Once fn
+// has been called, the proposal can no longer be withdrawn, because even a failed fn may have written part of the
+// bootstrap.
 func (p *Pledge) Begin(cluster string, fn func() error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

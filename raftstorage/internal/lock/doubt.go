@@ -18,7 +18,7 @@ func (l *Manager) settle(ctx context.Context, s *session) {
 				return
 			}
 			s.resolve(attempt)
-		} else if time.Since(d.since) > l.timing.TTL { // until then it may still be applied
+		} else if time.Since(d.since) > l.timing.TTL { // before the TTL has passed, the attempt may still be applied
 			s.resolve(attempt)
 		}
 	}
@@ -54,7 +54,7 @@ func (s *session) resolve(attempt string) {
 	delete(s.doubtful, attempt)
 }
 
-// doubts is a copy of the doubtful attempts.
+// doubts returns a copy of the lock attempts whose outcome is unknown.
 func (s *session) doubts() map[string]doubt {
 	s.mu.Lock()
 	defer s.mu.Unlock()

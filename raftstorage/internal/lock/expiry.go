@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// sighting is when this node first saw a session's current version.
+// sighting records when this node first saw a session's current version.
 type sighting struct {
 	version uint64
 	since   time.Time

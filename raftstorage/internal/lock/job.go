@@ -14,7 +14,7 @@ import (
 type lastRun struct {
 	Slot   string `json:"slot"`
 	Server string `json:"server"`
-	// Claim identifies the call, so that it can tell whether it won after a lost response.
+	// Claim is a random ID of the Once call. After a lost response, it tells the caller whether it won the slot.
 	Claim string `json:"claim"`
 }
 

@@ -75,7 +75,7 @@ func (k *Lock) Unlock(ctx context.Context) error {
 	return err
 }
 
-// leave lets the next local waiter try.
+// leave drops k's use of its session, and lets the next waiter on this node try to acquire the lock.
 func (k *Lock) leave() {
 	k.left.Do(func() {
 		k.session.leave()
@@ -125,11 +125,12 @@ func (l *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 		return nil, err
 	}
 	k.ticket = t
-	context.AfterFunc(k.ctx, k.leave) // also when it is lost
+	context.AfterFunc(k.ctx, k.leave) // a lost lock must also wake the next waiter
 	return k, nil
 }
 
-// giveWay pauses after a local release, so that other nodes, which learn of it later, get a fair chance.
+// giveWay pauses after another caller on this node has released the lock. Other nodes learn of the release later, and
+// the pause gives them a fair chance.
 func (l *Manager) giveWay(ctx context.Context) {
 	sessions := 0
 	err := l.group.Database().View(func(r *state.Reader) error {
@@ -146,7 +147,7 @@ func (l *Manager) giveWay(ctx context.Context) {
 	}
 }
 
-// contend tries to get the lock from other nodes.
+// contend competes with other nodes for the lock. The caller is at the head of the local queue.
 func (l *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, error) {
 	for {
 		s, err := l.use(ctx)
@@ -174,7 +175,7 @@ func (l *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 	}
 }
 
-// claim takes the lock if it is free; held reports that it is not.
+// claim makes one attempt to acquire the lock. held is true if the lock already has a holder.
 func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, held bool, err error) {
 	rec, found, err := l.look(name)
 	if err != nil {
@@ -185,7 +186,7 @@ func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, 
 		if h.Session != s.key.Name || s.lives(h.Attempt) {
 			return nil, true, nil
 		}
-		// An abandoned attempt of our session acquired it.
+		// An abandoned attempt of our own session holds the lock, so release it.
 		_, err := l.group.Change(ctx, deletion(rec))
 		if err != nil && !outdated(err) {
 			return nil, false, err
@@ -258,7 +259,7 @@ func (l *Manager) look(name string) (rec state.Record, found bool, err error) {
 	return l.group.Database().Get(Key(name))
 }
 
-// watch returns when a lock may be free.
+// watch blocks until the named lock may have been released, or the poll interval has passed.
 func (l *Manager) watch(ctx context.Context, name string) error {
 	db, key := l.group.Database(), Key(name)
 	var index uint64

@@ -18,7 +18,7 @@ func (l *Manager) Reclaim() {
 		}
 		return false
 	}); err != nil || len(earlier) == 0 {
-		return // the leader expires them later
+		return // the leader expires any remaining sessions later
 	}
 	l.start(func() {
 		for {

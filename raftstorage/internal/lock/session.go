@@ -17,12 +17,13 @@ import (
 // Timing holds the session durations. Each is measured on one process's monotonic clock, never on the wall clock.
 type Timing struct {
 	TTL    time.Duration // how long the leader keeps a session that is not renewed
-	Margin time.Duration // how much earlier its own node considers it lost
+	Margin time.Duration // how long before the TTL ends a node considers its own session lost
 	Idle   time.Duration // how long a session without locks stays open
 	Poll   time.Duration // how often a waiter rereads the lock
 	Tick   time.Duration // how often the leader checks for expired sessions
 	Close  time.Duration // how long closing may take to free the locks
-	// GiveWay is how long the next caller on a node waits before it asks for the lock.
+	// GiveWay is how long a waiter pauses after a release on the same node, so that other nodes get a chance at the
+	// lock.
 	GiveWay time.Duration
 }
 
@@ -62,8 +63,8 @@ type Manager struct {
 	mu      sync.Mutex
 	closed  bool
 	session *session
-	opening chan struct{} // closed when the attempt to open a session is over; nil if there is none
-	failure error         // of the last attempt
+	opening chan struct{} // non-nil while a session is being opened; closed when that attempt ends
+	failure error         // error of the last attempt to open a session
 	queues  map[string][]*ticket
 
 	seen map[string]sighting // sessions of all nodes; used only by Watch
@@ -76,24 +77,25 @@ func New(group Group, server func() string, timing Timing, gone error) *Manager 
 	return l
 }
 
-// session lasts from a node's first lock until it is closed or expires, which frees its locks.
+// session is the lease that a node's locks belong to. It begins when the node first takes a lock. When it is closed or
+// expires, all its locks are released.
 type session struct {
 	key     resource.Key
-	beats   uint64          // how often its record was written
+	beats   uint64          // number of times that the session's record was written
 	ctx     context.Context // ends with the session
 	end     context.CancelCauseFunc
-	overdue *time.Timer // ends the session
+	overdue *time.Timer // ends the session if it is not renewed in time
 
 	mu       sync.Mutex
 	users    int              // locks that are held or being acquired
-	unused   time.Time        // when users last dropped
+	unused   time.Time        // when users was last decremented
 	live     map[string]bool  // attempts that hold or are acquiring a lock
 	doubtful map[string]doubt // abandoned attempts whose lock must be released
 }
 
-// doubt is an attempt with an unknown outcome.
+// doubt is an attempt to acquire or release a lock, for which the outcome is unknown.
 type doubt struct {
-	name  string // of the lock
+	name  string // the lock's name
 	since time.Time
 }
 
@@ -157,8 +159,8 @@ func (l *Manager) open() {
 	}
 }
 
-// begin stores a new session. The same command deletes this node's stale sessions, from earlier runs or lost ones, and
-// their locks.
+// begin stores a new session. The same command deletes this node's previous sessions and their locks, whether they were
+// lost or left by an earlier process.
 func (l *Manager) begin() (*session, error) {
 	var nonce [8]byte
 	if _, err := rand.Read(nonce[:]); err != nil {
@@ -191,7 +193,8 @@ func (l *Manager) begin() (*session, error) {
 	}
 }
 
-// began returns the session for a record that was proposed at sent. Its TTL counts from then.
+// began creates the in-memory session for a stored record. The TTL counts from sent, the time when the record was
+// proposed.
 func (l *Manager) began(key resource.Key, sent time.Time) *session {
 	s := &session{key: key, beats: 1, unused: time.Now(), live: map[string]bool{}, doubtful: map[string]doubt{}}
 	s.ctx, s.end = context.WithCancelCause(l.ctx)
@@ -221,7 +224,7 @@ func (l *Manager) keep(s *session) {
 			return
 		}
 		if l.retire(s) {
-			_ = l.free(l.ctx, s) // otherwise the leader, or the next session, does it
+			_ = l.free(l.ctx, s) // on failure, the leader or the next session deletes this session
 			return
 		}
 		timer.Reset(l.refresh(s, every))

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline wraps raft's pipeline to apply the same rules as for single requests.
+// pipeline wraps raft's pipeline to apply the same stall check and size limit as [Transport.Append].
 type pipeline struct {
 	raft.AppendPipeline
 	t      *Transport
@@ -20,12 +20,13 @@ type pipeline struct {
 
 func newPipeline(of raft.AppendPipeline, t *Transport, id raft.ServerID, target raft.ServerAddress) *pipeline {
 	p := &pipeline{AppendPipeline: of, t: t, id: id, target: target, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
-	go p.forward() // until raft closes it, which it always does
+	go p.forward() // exits at the latest when raft closes the pipeline, which raft always does
 	return p
 }
 
-// forward passes responses on, and closes raft's pipeline after a failed one. Raft stops reading responses then, but
-// may be blocked waiting for room to send: it would never replicate to that server again, and could not shut down.
+// forward passes responses on to raft, and closes the underlying pipeline after a failed response. Raft stops reading
+// responses at that point, but may be blocked in a send. Without the close, raft would never replicate to that server
+// again, and could not shut down.
 func (p *pipeline) forward() {
 	for {
 		select {
@@ -39,7 +40,7 @@ func (p *pipeline) forward() {
 				return
 			}
 			if failed {
-				_ = p.AppendPipeline.Close() // it never fails, and raft closes it again
+				_ = p.AppendPipeline.Close() // Close never fails, and raft calls it again later
 				return
 			}
 		case <-p.closed:
@@ -70,8 +71,8 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if err := p.t.stalled(); err != nil {
 		return nil, err
 	}
-	// An address change is noticed only when the connection breaks. Returning an error for it here would make raft log
-	// the server, without a lock, while its main goroutine writes the new address.
+	// An address change is noticed only when the connection breaks. Returning an error for it here would cause a data
+	// race: raft would read the server's address for a log message while its main goroutine writes the new address.
 	if _, err := p.t.to(p.id, p.target); err != nil {
 		return nil, err
 	}

@@ -10,8 +10,9 @@ import (
 // returnWait bounds how long one request waits for a server that cannot be reached.
 const returnWait = 30 * time.Second
 
-// returns holds back entries for an unreachable server until it responds to a heartbeat. Raft's own retries back off to
-// ten seconds, so a restarted server would serve stale data for that long despite hearing from its leader.
+// The returns type holds back entries for an unreachable server until the server responds to a heartbeat. Raft's own
+// retries back off to ten seconds, so a restarted server would serve stale data for that long despite hearing from its
+// leader.
 type returns struct {
 	mu      sync.Mutex
 	waiting map[raft.ServerID]chan struct{} // closed when the server responds

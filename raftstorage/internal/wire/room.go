@@ -9,17 +9,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Bounds of the entries in one request, in bytes; raft itself only counts them.
+// Limits on the total size of the entries in one request, in bytes. Raft itself limits only the number of entries.
 const (
 	maxAppendBytes = 4 << 20
-	// minAppendBytes gets through within raftTimeout at 250 kbit/s. One entry is hardly larger.
+	// minAppendBytes can be sent within raftTimeout at 250 kbit/s. The largest single entry is only slightly bigger.
 	minAppendBytes = 256 << 10
 )
 
 // rooms tracks the request size limit per server. On a slow link a full-size request would time out on every retry.
 type rooms struct {
 	mu    sync.Mutex
-	bytes map[raft.ServerID]int // less than maxAppendBytes
+	bytes map[raft.ServerID]int // servers that are not listed have the limit maxAppendBytes
 }
 
 // of returns the limit for a server.
@@ -32,7 +32,8 @@ func (r *rooms) of(id raft.ServerID) int {
 	return maxAppendBytes
 }
 
-// learn halves the bound when a request took too long, and doubles it when one that filled it arrived.
+// learn adjusts a server's size limit after a request. A timeout halves the limit. A successful request that used more
+// than half of the limit doubles it.
 func (r *rooms) learn(id raft.ServerID, sent int, err error) {
 	slow := sent > 0 && tookTooLong(err)
 	r.mu.Lock()
@@ -59,8 +60,8 @@ func tookTooLong(err error) bool {
 	return err != nil && (errors.Is(err, os.ErrDeadlineExceeded) || strings.Contains(err.Error(), os.ErrDeadlineExceeded.Error()))
 }
 
-// shorten drops the entries that exceed room, keeping at least one, and returns the size of the rest. Raft continues
-// after the last entry sent.
+// shorten truncates args.Entries to fit in room bytes, but keeps at least one entry. It returns the size of the
+// remaining entries. Raft continues after the last entry sent.
 func shorten(args *raft.AppendEntriesRequest, room int) (size int) {
 	for i, e := range args.Entries {
 		next := size + len(e.Data) + len(e.Extensions)

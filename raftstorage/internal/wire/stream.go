@@ -34,7 +34,7 @@ func splitTarget(target raft.ServerAddress) (raft.ServerID, raft.ServerAddress) 
 // ownCluster accepts only connections that come from the same cluster and are addressed to this server.
 type ownCluster struct {
 	raft.StreamLayer
-	id      func() string // of the cluster of this server, or "" if it has none yet
+	id      func() string // returns this server's cluster ID, or "" if it has none yet
 	self    func() raft.ServerID
 	foreign func(error)
 }
@@ -73,7 +73,8 @@ func (l *ownCluster) Accept() (net.Conn, error) {
 	return &introduced{Conn: conn, layer: l}, nil
 }
 
-// introduced reads and checks the connection's IDs on the first Read. It is not safe for concurrent use.
+// introduced is an inbound connection that checks the cluster ID and target server ID on its first Read. It is not safe
+// for concurrent use.
 type introduced struct {
 	net.Conn
 	layer *ownCluster

@@ -11,11 +11,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Bounds of what is sent to other members.
+// Limits of the raft transport.
 const (
 	maxSending  = 4 // concurrent snapshots
 	raftTimeout = 10 * time.Second
-	raftConns   = 3 // kept per member
+	raftConns   = 3 // pooled connections per member
 )
 
 // Transport is raft's transport between nodes. It dials members at their last reported address, keeps requests small
@@ -26,7 +26,7 @@ type Transport struct {
 	self      raft.ServerID
 	starting  func()
 	stalled   func() error               // why this node must not lead, or nil
-	link      func(address string) error // for tests
+	link      func(address string) error // simulates network partitions in tests
 	sending   chan struct{}
 	returns   returns
 	rooms     rooms
@@ -43,7 +43,7 @@ type Options struct {
 	Foreign   func(error)                // called when a server of another cluster connects
 	Starting  func()                     // called right before raft's goroutines start
 	Stalled   func() error               // why this node must not lead, or nil
-	Link      func(address string) error // for tests: why an address cannot be reached; or nil
+	Link      func(address string) error // optional; simulates network partitions in tests
 	Done      <-chan struct{}            // closed when raft ends
 	Logger    hclog.Logger
 }
@@ -61,7 +61,7 @@ func New(o Options) *Transport {
 	}
 }
 
-// layer is the port as raft sees it, at the address where others reach it.
+// layer wraps the cluster port so that Addr returns the advertised address instead of the listen address.
 type layer struct {
 	raft.StreamLayer
 	address raft.ServerAddress
@@ -70,7 +70,7 @@ type layer struct {
 // Addr implements net.Listener.
 func (l *layer) Addr() net.Addr { return advertised(l.address) }
 
-// advertised is an address that need not be one of this machine.
+// advertised is a net.Addr for the address that peers dial, which need not be a local address.
 type advertised string
 
 func (advertised) Network() string  { return "tcp" }
@@ -92,7 +92,7 @@ func (a *Addresses) Set(id raft.ServerID, address raft.ServerAddress) {
 	a.known[id] = address
 }
 
-// Of returns a server's last reported address, or otherwise if there is none.
+// Of returns a server's last reported address. If the server has reported none, Of returns its second argument.
 func (a *Addresses) Of(id raft.ServerID, otherwise raft.ServerAddress) raft.ServerAddress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -114,8 +114,8 @@ func (t *Transport) to(id raft.ServerID, target raft.ServerAddress) (raft.Server
 	return joinTarget(id, target), nil
 }
 
-// SetHeartbeatHandler implements raft.Transport; it is the last thing that raft does before
-// its goroutines start.
+// SetHeartbeatHandler implements raft.Transport. Raft calls it just before starting its goroutines, so it also runs the
+// Starting callback.
 func (t *Transport) SetHeartbeatHandler(handler func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(handler)
 	t.starting()
