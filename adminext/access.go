@@ -80,7 +80,8 @@ func (c *call) identify() error {
 	return nil
 }
 
-// stay returns an error if a long-running request must end because its token was changed, deleted or has expired.
+// stay checks the caller's token again during a long-running request. It returns an error if the token has been changed
+// or deleted, or has expired.
 func (c *call) stay() error {
 	before := c.rights.token
 	if before == nil {

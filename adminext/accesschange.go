@@ -22,7 +22,7 @@ func (c *call) admit(e endpoint) error {
 	return c.rights.meet(e.dryRun)
 }
 
-// plan makes a dry run.
+// plan reports the effects of changes without applying them.
 func (c *call) plan(changes []change.Change) (change.Plan, error) {
 	if c.review {
 		return c.app.Writer().Preview(c.r.Context(), changes...)
@@ -30,9 +30,9 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 	return c.app.Writer().Plan(c.r.Context(), changes...)
 }
 
-// judge rejects a change that the caller may not make. A resource that stays unchanged only needs to be visible,
-// because a resource file includes the namespace and the domains of its resources. A read token may plan whatever a
-// write token for the same namespaces could apply.
+// judge rejects a change that the caller may not make. If the change leaves a resource as it is, the caller only needs
+// to be able to see that resource, because resource files also list their namespace and domains. In a dry run, a read
+// token is treated like a write token for the same namespaces.
 func (c *call) judge(asked *change.Change) error {
 	may := c.rights
 	if c.review && needOf(asked.Target().Kind, true) != administrates {
@@ -52,8 +52,8 @@ func (c *call) judge(asked *change.Change) error {
 // keep reports whether a change is a no-op. If so, it makes the change conditional on the stored version.
 func (c *call) keep(asked *change.Change) bool {
 	obj := resource.Clone(asked.Object)
-	// A valid private key belongs to the certificate, so it is the stored key if the certificate is the stored one.
-	// A read token does not learn whether it is valid.
+	// A valid private key matches its certificate, so comparing the certificates is enough. Validation is skipped for a
+	// read token, which must not learn whether the key is valid.
 	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.review || d.Validate() == nil) {
 		d.PrivateKey = resource.Redacted
 	}
@@ -73,7 +73,7 @@ func (c *call) keep(asked *change.Change) bool {
 	if data, err := resource.Encode(after); err != nil || !bytes.Equal(data, record.Data) {
 		return false
 	}
-	if !c.review { // a preview redacts the key itself, and reports that
+	if !c.review { // Preview redacts the key itself, and reports it as not compared
 		asked.Object = obj
 	}
 	if asked.If.Mode != state.Absent && asked.If.Mode != state.AtVersion {
@@ -82,7 +82,8 @@ func (c *call) keep(asked *change.Change) bool {
 	return true
 }
 
-// outlast rejects a token that would expire after the caller's, so that a token cannot extend its own lifetime.
+// outlast rejects a new or changed token that would expire after the caller's token. Otherwise a caller could extend
+// its own access.
 func (a *rights) outlast(obj resource.Object) error {
 	made, ok := obj.(*resource.Token)
 	if !ok || a.token == nil || a.token.ExpiresAt.IsZero() {

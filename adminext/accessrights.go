@@ -15,11 +15,11 @@ type need uint8
 const (
 	_             need = iota
 	free               // no token
-	reads              // the role read, for some namespaces
-	readsAll           // for all of them
-	writes             // the role write, for some namespaces
-	writesAll          // for all of them
-	administrates      // the role admin
+	reads              // role read, in at least one namespace
+	readsAll           // role read, in all namespaces
+	writes             // role write, in at least one namespace
+	writesAll          // role write, in all namespaces
+	administrates      // role admin
 )
 
 // needed maps each permission to its minimum role and scope.
@@ -41,7 +41,7 @@ func needOf(kind string, change bool) need {
 	return writes
 }
 
-// needing returns a copy of m with each permission raised to what the kind requires.
+// needing returns a copy of m in which each endpoint requires at least the permission needed for the resource kind.
 func (m methods) needing(kind string) methods {
 	all := methods{}
 	for method, e := range m {
@@ -60,7 +60,7 @@ type rights struct {
 	Role       string   `json:"role"`
 	Namespaces []string `json:"namespaces"`
 
-	token *resource.Token // nil without a stored token
+	token *resource.Token // the caller's stored token, or nil
 }
 
 func (a *rights) everywhere() bool { return slices.Contains(a.Namespaces, resource.Everywhere) }
@@ -92,7 +92,7 @@ func (a *rights) meetFor(what string, n need) error {
 
 func (a *rights) names() string { return strings.Join(a.Namespaces, ", ") }
 
-// in rejects a namespace outside the rights, whether or not it exists.
+// in returns an error if the caller may not access the namespace, whether or not the namespace exists.
 func (a *rights) in(namespace string) error {
 	if a.within(namespace) {
 		return nil

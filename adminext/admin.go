@@ -55,14 +55,14 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 var ErrNoStore = refuse(http.StatusServiceUnavailable, resource.Internal,
 	"no dgate app is configured; put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}")
 
-// appLookup returns a function that finds the app of the running config. It is called for each request, because after
-// a failed reload own belongs to a config that never ran.
+// appLookup returns a function that finds the dgate app of the running config. The lookup is repeated for each request,
+// because after a failed reload the module's own context belongs to a config that never ran.
 func appLookup(own caddy.Context) func() (App, error) {
 	return func() (App, error) {
 		switch active := caddy.ActiveContext(); {
 		case active.Context != nil:
 			return appOf(active)
-		case !caddy.Exiting(): // the admin endpoint is there before the first config runs
+		case !caddy.Exiting(): // the admin endpoint starts before the first config does
 			return nil, refuse(http.StatusServiceUnavailable, resource.NoLeader, "Caddy is still starting (joining a cluster takes a few seconds); try again")
 		case own.Err() == nil: // during shutdown_delay and grace_period, Caddy has no active config
 			return appOf(own)

@@ -38,7 +38,7 @@ type App interface {
 	DomainStatus(ctx context.Context, domain resource.Key) (DomainStatus, error)
 	// Usage lists the quotas of a consumer, after clearing their counts if reset is true. It is called after State.
 	Usage(consumer *resource.Consumer, reset bool) ([]Quota, error)
-	// TokenUsage is Usage for a consumer's tokens by model.
+	// TokenUsage lists the LLM tokens that a consumer has used, by model. reset works as in Usage.
 	TokenUsage(consumer *resource.Consumer, reset bool) []ModelUsage
 	// Explain describes how a request would be routed. It is called after State.
 	Explain(ctx context.Context, request explain.Request) (*explain.Answer, error)
@@ -46,7 +46,7 @@ type App interface {
 	Audit(selected func(namespace string) bool) *audit.Report
 	// Schedules lists the modules with a schedule. It is called after State.
 	Schedules() ([]Schedule, error)
-	// RunScheduled runs the hook scheduled of a module on this node, after any run that is in progress.
+	// RunScheduled runs a module's "scheduled" hook on this node, after waiting for any run in progress.
 	RunScheduled(ctx context.Context, module resource.Key) error
 	// TestModule runs a module against a request, without side effects. It is called after State.
 	TestModule(ctx context.Context, test ModuleTest) (*ModuleTestResult, error)

@@ -26,7 +26,7 @@ type BackupStatus struct {
 	Error string `json:"error,omitempty"`
 }
 
-// warning describes a failure, or is empty.
+// warning returns a message if scheduled backups are failing, and "" otherwise.
 func (s *BackupStatus) warning() string {
 	if s == nil || s.Error == "" {
 		return ""
@@ -88,7 +88,8 @@ func clusterRestore(c *call) (*reply, error) {
 	c.audit("restoring a backup")
 	var warnings []string
 	err := c.readBackup(func(body io.Reader) error {
-		// The store reads to the end of the body before it changes anything, so the comparison is done by then.
+		// Compare the backup with the current state while it streams to the store. The store reads the whole backup
+		// before it changes anything, so the comparison sees the old state.
 		compared, w := io.Pipe()
 		forwarded := make(chan struct{})
 		go func() {
@@ -114,7 +115,8 @@ func clusterRestore(c *call) (*reply, error) {
 	return c.done(nil, warnings...)
 }
 
-// restoreWarnings names the secrets of a backup that this node cannot decrypt, and the credentials that it revives.
+// restoreWarnings warns about secrets in a backup that this node cannot decrypt, and about revoked credentials that a
+// restore would make valid again.
 func (c *call) restoreWarnings(backup io.Reader) ([]string, error) {
 	keys, ok := c.app.Operations().(interface {
 		Unreadable(io.Reader) ([]string, error)
@@ -128,7 +130,7 @@ func (c *call) restoreWarnings(backup io.Reader) ([]string, error) {
 	copied, w := io.Pipe()
 	wg.Go(func() {
 		unreadable, failed = keys.Unreadable(copied)
-		_, _ = io.Copy(io.Discard, copied) // after an error, the writer must not block
+		_, _ = io.Copy(io.Discard, copied) // drain the pipe, so that an early error does not block the writer
 	})
 	revived, err := history.Revived(c.db, io.TeeReader(backup, w))
 	_ = w.Close()
@@ -136,7 +138,7 @@ func (c *call) restoreWarnings(backup io.Reader) ([]string, error) {
 	return append(unreadable, revived...), cmp.Or(err, failed)
 }
 
-// errorKeeper repeats the first error of a reader.
+// errorKeeper is a reader with a sticky error: after one read fails, all later reads return the same error.
 type errorKeeper struct {
 	r   io.Reader
 	err error
@@ -150,8 +152,8 @@ func (k *errorKeeper) Read(p []byte) (n int, err error) {
 	return n, k.err
 }
 
-// previewRestore responds with the warnings of a restore, and changes nothing. It has its own path because earlier
-// releases would ignore a query parameter, and restore the backup.
+// previewRestore responds with the warnings that a restore would produce, and changes nothing. It has its own path
+// because earlier releases would ignore a dry-run parameter and restore the backup.
 func previewRestore(c *call) (*reply, error) {
 	var warnings []string
 	err := c.readBackup(func(body io.Reader) (err error) {
@@ -169,6 +171,6 @@ func (c *call) readBackup(read func(io.Reader) error) error {
 	deadline := http.NewResponseController(c.w)
 	body := http.MaxBytesReader(c.w, c.r.Body, maxBackup)
 	err := read(&patientReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
-	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour)) // as in readUpTo
+	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour)) // see readUpTo for the reason
 	return err
 }

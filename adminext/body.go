@@ -14,9 +14,9 @@ import (
 // Limits on slow uploads. Caddy's admin server allows ten seconds for a whole request, too little for a module over a
 // slow link, so the deadline is extended while bytes keep arriving.
 const (
-	uploadPause = 10 * time.Second // between two reads
-	uploadGrace = 30 * time.Second // before the rate counts
-	uploadRate  = 1 << 10          // bytes per second, on average
+	uploadPause = 10 * time.Second // longest pause between two reads
+	uploadGrace = 30 * time.Second // extra time allowed on top of what uploadRate gives
+	uploadRate  = 1 << 10          // minimum average rate, in bytes per second
 )
 
 // readBody reads the request body, up to the kind's size limit.
@@ -34,9 +34,9 @@ func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) 
 	deadline := http.NewResponseController(w)
 	body := http.MaxBytesReader(w, r.Body, limit)
 	data, err := io.ReadAll(&patientReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
-	// The upload's deadline must not cancel the change that follows. Use a distant deadline rather than none, because
-	// a site with read_body would then restore its own. The error is ignored: if the writer does not support
-	// deadlines, none was set.
+	// The upload's deadline must not cancel the change that follows. Set a distant deadline instead of clearing it,
+	// because a site with a read_body timeout would then apply that timeout again. An error means that the writer does
+	// not support deadlines, so there is none to extend.
 	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour))
 	var over *http.MaxBytesError
 	switch {
@@ -50,7 +50,8 @@ func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) 
 	return data, nil
 }
 
-// sourceLimits are hints for kinds whose user-facing limit is below the body limit, because of base64.
+// sourceLimits holds hints for the "body too large" error, by kind. Base64 makes the body larger than its content, so
+// the hint states the limit on the content.
 var sourceLimits = map[string]string{
 	"module": fmt.Sprintf("; module source is limited to %d MiB", resource.MaxModuleSize>>20),
 }

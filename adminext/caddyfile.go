@@ -10,15 +10,15 @@ import (
 
 func init() {
 	httpcaddyfile.RegisterHandlerDirective("dgate_admin", parseSite)
-	// Before handlers that respond or invoke other routes, and after authentication, which a dgate_js script may also
-	// perform.
+	// Run before handlers that respond or invoke other routes, but after authentication, including authentication by a
+	// dgate_js script.
 	httpcaddyfile.RegisterDirectiveOrder("dgate_admin", httpcaddyfile.Before, "invoke")
 
 	httpcaddyfile.RegisterHandlerDirective("dgate_probes", func(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
 		p := new(Probes)
 		return p, p.UnmarshalCaddyfile(h.Dispenser)
 	})
-	// Before redirects, rewrites and authentication, none of which a load balancer's probe passes.
+	// Run before redirects, rewrites and authentication, any of which would make a load balancer's probe fail.
 	httpcaddyfile.RegisterDirectiveOrder("dgate_probes", httpcaddyfile.Before, "redir")
 }
 
@@ -45,7 +45,7 @@ func (s *Site) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			for d.NextArg() {
 				token := d.Val()
 				if !d.Token().Quoted() {
-					token = strings.Trim(token, ",") // as between the addresses of a site
+					token = strings.Trim(token, ",") // commas may separate tokens, as they do site addresses
 				}
 				if token != "" || d.Token().Quoted() {
 					s.Tokens = append(s.Tokens, token)

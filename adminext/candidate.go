@@ -32,12 +32,13 @@ func (c *call) reportOf(rec *candidate.Record) (report *candidate.Report) {
 	return report
 }
 
-// seesCandidate reports whether the caller may see the candidate of a namespace, or that of all.
+// seesCandidate reports whether the caller may see the candidate of a namespace. An empty namespace means a candidate
+// that spans all namespaces.
 func (a *rights) seesCandidate(namespace string) bool {
 	return a.everywhere() || namespace != "" && a.within(namespace)
 }
 
-// visibleCandidates returns those that the caller may see, the oldest first.
+// visibleCandidates returns the candidates that the caller may see, oldest first.
 func (c *call) visibleCandidates() ([]*change.Candidate, error) {
 	all, err := change.StoredCandidates(c.db)
 	return slices.DeleteFunc(all, func(one *change.Candidate) bool { return !c.rights.seesCandidate(one.Namespace) }), err
@@ -65,7 +66,7 @@ func (c *call) selectCandidate(preferRunning bool) (*candidate.Record, error) {
 		}
 		all = keep(func(one *change.Candidate) bool { return one.Overlaps(namespace) })
 	}
-	all = keep(func(one *change.Candidate) bool { // an author who starts a new candidate is done with a finished one
+	all = keep(func(one *change.Candidate) bool { // ignore a finished candidate if its author has since started another
 		return !slices.ContainsFunc(all, func(later *change.Candidate) bool {
 			return later.Author == one.Author && later.Began.After(one.Began) && one.Over(later.Began)
 		})
@@ -89,7 +90,8 @@ func (c *call) selectCandidate(preferRunning bool) (*candidate.Record, error) {
 	return nil, resource.Errorf(resource.Conflict, "there are candidates in %s: select one by its namespace (-n), or by * for that of all namespaces", strings.Join(scopes, ", "))
 }
 
-// selectCurrent is selectCandidate for a change, which must not miss a candidate that another node has just stored.
+// selectCurrent is like selectCandidate, but first catches up with the leader. Writes use it so that they do not miss a
+// candidate that another node has just stored.
 func (c *call) selectCurrent(preferRunning bool) (*candidate.Record, error) {
 	if err := c.app.Barrier(c.r.Context()); err != nil {
 		return nil, err
@@ -180,13 +182,14 @@ func endCandidate(c *call) (*reply, error) {
 	return okReply(last, err)
 }
 
-// recentEnds is how far back the status shows the ends of canaries, in time and in transactions.
+// Limits on how far back the status searches the history for ended canaries: an age, and a number of transactions.
 const (
 	recentEnds      = 24 * time.Hour
 	recentEndsLimit = 100
 )
 
-// candidateSummaries describes the candidates, and the last canary of each namespace that is gone.
+// candidateSummaries returns one line for each visible candidate. For a namespace without a candidate, it describes the
+// most recently ended canary, if any.
 func (c *call) candidateSummaries() (lines []string, err error) {
 	all, err := c.visibleCandidates()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxDuration      = 24 * time.Hour // of a rehearsal, and of a canary's step
+	maxDuration      = 24 * time.Hour // longest allowed rehearsal or canary step
 	maxShares        = 100
 	defaultMaxErrors = 0.01
 )
@@ -59,7 +59,7 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 	if err := readPercentage(query, "maxErrors", &r.MaxErrors); err != nil {
 		return nil, err
 	}
-	if query.Has("max4xx") { // an empty variable in a pipeline must not turn the check off
+	if query.Has("max4xx") { // reject an empty value, so that an unset CI variable cannot disable the check
 		limit, err := percentage(query.Get("max4xx"))
 		if err != nil {
 			return nil, resource.Errorf(resource.BadRequest, "max4xx must be a percentage such as 5%%, not %q", query.Get("max4xx"))
@@ -93,7 +93,7 @@ func readDuration(query url.Values, name string) (time.Duration, error) {
 	return d, nil
 }
 
-// readPercentage sets a value if the query has it.
+// readPercentage parses the named query parameter into value. An empty or missing parameter leaves value unchanged.
 func readPercentage(query url.Values, name string, value *float64) (err error) {
 	if text := query.Get(name); text != "" {
 		if *value, err = percentage(text); err != nil {

@@ -125,8 +125,8 @@ func clusterTransfer(c *call) (*reply, error) {
 }
 
 const (
-	transferWait = 2 * time.Second       // for this node to learn of the new leader
-	transferPoll = 20 * time.Millisecond // there is no notification to wait on
+	transferWait = 2 * time.Second       // how long this node may take to learn of the new leader
+	transferPoll = 20 * time.Millisecond // polling interval; a new leader triggers no notification
 )
 
 // awaitLeader waits up to transferWait for this node to learn of a leader.

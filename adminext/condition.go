@@ -67,7 +67,7 @@ func cutQuoted(text string) (tag, rest string, ok bool) {
 // codings are the suffixes that servers and proxies append to an ETag when they compress.
 var codings = []string{"-gzip", "-zstd", "-br"}
 
-// versionOf undoes etag.
+// versionOf parses an unquoted entity tag as a resource version, ignoring any compression suffix.
 func versionOf(tag string) (uint64, bool) {
 	for _, c := range codings {
 		tag = strings.TrimSuffix(tag, c)
@@ -105,8 +105,8 @@ func (p preconditions) read(version uint64) (unchanged bool, err error) {
 	return p.noneMatch.given && p.noneMatch.has(version), nil
 }
 
-// write returns the condition to check when the change is applied. Preconditions that a Condition cannot express are
-// evaluated against the current version, which then becomes the condition.
+// write converts the preconditions to a Condition, which the store checks when it applies the change. If a Condition
+// cannot express them, write evaluates them against the current version and requires that version to stay unchanged.
 func (p preconditions) write(current func() (uint64, error)) (state.Condition, error) {
 	failed := resource.Errorf(resource.PreconditionFailed, "the resource is not at a version that the request allows")
 	switch {

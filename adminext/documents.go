@@ -10,14 +10,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// v1Documents are the original DGate's endpoints for a collection named in the query, or a document in the body.
+// v1Documents holds the original DGate's document endpoints without an ID in the path. They take the collection from
+// the query, or the document from the body.
 var v1Documents = methods{
 	http.MethodGet:    {run: listDocumentsV1, need: reads},
 	http.MethodPut:    {run: putDocumentV1, need: writes},
 	http.MethodDelete: {run: deleteDocumentsV1, need: writes},
 }
 
-// v1Document are its endpoints for one document, whose id is in the path.
+// v1Document holds the original DGate's endpoints for one document, whose ID is in the path.
 var v1Document = methods{
 	http.MethodGet:    {run: getDocumentV1, need: reads},
 	http.MethodPut:    {run: putDataV1, need: writes},
@@ -141,8 +142,8 @@ func deleteDocumentV1(c *call) (*reply, error) {
 	return c.discardV1(key)
 }
 
-// deleteDocumentsV1 removes the document that the body names, or without a body all documents of
-// the collection in the query.
+// deleteDocumentsV1 deletes the document named in the body. If the body is empty, it deletes all documents of the
+// collection named in the query.
 func deleteDocumentsV1(c *call) (*reply, error) {
 	body, err := readBody(c.w, c.r, c.kind)
 	if err != nil {
@@ -188,7 +189,7 @@ func (c *call) queried(id string) (resource.Key, error) {
 	return c.kind.KeyOf(namespace, query.Get("collection"), id), err
 }
 
-// collection reads the collection of a document, which must exist.
+// collection returns the collection that a document key belongs to, or an error if the collection does not exist.
 func (c *call) collection(of resource.Key) (*resource.Collection, error) {
 	in := c.kind.KeyValues(of)
 	if in[1] == "" {
@@ -236,7 +237,8 @@ func (c *call) removeAll(of resource.Key) error {
 		result, err := c.app.Writer().Apply(c.r.Context(), changes...)
 		c.written = max(c.written, result.Index)
 		c.warnInHeader(result.Warnings)
-		if err != nil && resource.CodeOf(err) != resource.NotFound { // NotFound: one was deleted concurrently
+		// NotFound means that a document was deleted concurrently.
+		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return err
 		}
 	}

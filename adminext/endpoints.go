@@ -41,7 +41,7 @@ func Needs() map[string]Need {
 	for _, path := range paths {
 		found, err := new(call).methodsOf(path)
 		if err != nil {
-			continue // not every kind has all of these
+			continue // the path does not exist for this kind
 		}
 		for method, e := range found {
 			all[method+" /"+strings.Join(append([]string{prefix}, path...), "/")] = needed[e.need]

@@ -8,8 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// statuses are the HTTP statuses of the codes. Conflicts and resources in use are 400, as in the
-// original DGate.
+// statuses maps error codes to HTTP statuses. Conflict and InUse are 400, as in the original DGate.
 var statuses = map[resource.Code]int{
 	resource.BadRequest:         http.StatusBadRequest,
 	resource.ValidationFailed:   http.StatusBadRequest,

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// maxExplained bounds the description of a request.
+// maxExplained limits the body of an explain request, in bytes.
 const maxExplained = 1 << 20
 
 // explained describes how a request would be routed. It changes nothing, and is a POST only because it takes a body.

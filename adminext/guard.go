@@ -19,9 +19,9 @@ func demandsCertificates(server *caddyhttp.Server) bool {
 	})
 }
 
-// guarded reports whether a known authenticator precedes the handler being provisioned: an authentication handler, or
-// a reverse proxy that consults another server first. It ignores matchers, other handlers, and the order within a
-// route.
+// guarded reports whether a known authenticator precedes the handler being provisioned. Known authenticators are
+// Caddy's authentication handler and a reverse proxy with handle_response, as in forward_auth. Matchers, other handlers
+// and the order within a route are ignored.
 func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
 	lists := []caddyhttp.RouteList{server.Routes}
 	for _, parent := range ctx.Modules() {
@@ -32,8 +32,8 @@ func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
 	return slices.ContainsFunc(lists, authenticates)
 }
 
-// authenticates reports whether any route authenticates, up to and including the one being provisioned, which is the
-// first whose handlers are still raw JSON.
+// authenticates reports whether any route has an authenticator. It stops after the route being provisioned, which it
+// recognizes by handlers that are still raw JSON.
 func authenticates(routes caddyhttp.RouteList) bool {
 	for _, route := range routes {
 		if slices.ContainsFunc(route.Handlers, authenticator) || slices.ContainsFunc(route.HandlersRaw, rawAuthenticator) {
@@ -62,7 +62,7 @@ func rawAuthenticator(raw json.RawMessage) bool {
 		HandleResponse []json.RawMessage `json:"handle_response"`
 	}
 	if json.Unmarshal(raw, &h) != nil {
-		return false // which Caddy will report
+		return false // Caddy reports the invalid JSON itself
 	}
 	return h.Handler == "authentication" || h.Handler == "reverse_proxy" && len(h.HandleResponse) > 0
 }

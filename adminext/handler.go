@@ -42,15 +42,15 @@ type call struct {
 	r     *http.Request
 	log   *zap.Logger
 	index uint64 // the response reflects at least this log index
-	// written is the log entry of the request's change, if the response may be newer than that.
+	// written is the log index of the request's own change. It is set when the response may also reflect later changes.
 	written uint64
 
-	rights rights // of the caller
+	rights rights // the caller's permissions
 	strict bool   // whether warnings fail a change
-	review bool   // whether it is a dry run by a token that may only read
+	review bool   // true in a dry run by a read-only token
 
-	kind *resource.Kind // for endpoints of resources
-	key  []string       // the segments after the kind or the noun, decoded
+	kind *resource.Kind // the kind in the path; nil for other endpoints
+	key  []string       // decoded path parameters, such as namespace and name
 }
 
 // ServeHTTP implements [http.Handler].
@@ -70,8 +70,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	rep.write(w, c.shownIndex())
 }
 
-// shownIndex is the value of X-DGate-Index, in the numbering of the history. After a restore that differs from the
-// log's, which is the only one that a node of an earlier release can wait for.
+// shownIndex returns the value of the X-DGate-Index header. This is normally the history index, which differs from the
+// Raft log index after a restore. While the cluster may have nodes of an earlier release, it is the log index, because
+// those nodes can wait only for that.
 func (c *call) shownIndex() uint64 {
 	index := cmp.Or(c.written, c.index)
 	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedLevel() < state.LevelRollouts {
@@ -117,7 +118,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	}
 	c.log = c.app.Logger()
 	if err := c.identify(); err != nil {
-		return nil, err // without an index, which would leak information about the store
+		return nil, err // omit the index, which would leak information about the store
 	}
 	c.index = c.app.Index()
 	if err := cmp.Or(notFound, c.admit(e)); err != nil {
@@ -143,7 +144,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	return e.run(c)
 }
 
-// indexOf sets the index for responses that do not otherwise need the app.
+// indexOf sets c.index for an error response that is sent before the app has been looked up.
 func (h *Handler) indexOf(c *call) {
 	if app, err := h.lookup(); err == nil {
 		c.index = app.Index()
@@ -198,15 +199,15 @@ type endpoint struct {
 	need need
 	// dryRun, if set, replaces need for requests with dryRun=true.
 	dryRun need
-	// alive endpoints work without opening the store.
+	// alive is true if the endpoint works without opening the store.
 	alive bool
-	// everything names what the endpoint exposes or replaces, if that includes all secrets. Such endpoints are
-	// restricted by [call.trusted].
+	// everything is set if the endpoint exposes or replaces all secrets, and describes it in messages, as in "a
+	// backup". [call.trusted] restricts such endpoints.
 	everything string
 }
 
-// revealing returns the endpoints for an operation that exposes all secrets. It requires POST, because that is more
-// than read access; GET is allowed only from the node's own machine.
+// revealing returns the endpoints for an operation that exposes all secrets. Remote clients must use POST, because
+// permission to GET should not grant access to secrets. GET is allowed only from the node's own machine.
 func revealing(run func(*call) (*reply, error), what string) methods {
 	e := endpoint{run: run, need: administrates, everything: what}
 	return methods{http.MethodGet: e, http.MethodPost: e}
@@ -257,7 +258,7 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 		return nil, pageNotFound()
 	}
 	kind, ok := resource.ByName(segments[2])
-	if !ok || kind.Name != segments[2] { // one path for one thing: no plurals, no aliases
+	if !ok || kind.Name != segments[2] { // reject plurals and aliases, so that each resource has one path
 		return nil, pageNotFound()
 	}
 	c.kind, c.key = kind, segments[3:]

@@ -32,7 +32,7 @@ type HealthProblem struct {
 
 // ClusterHealthReporter is an [App] that can ask other nodes about a service.
 type ClusterHealthReporter interface {
-	// ClusterHealth is [App.Health] with the problems of all nodes.
+	// ClusterHealth is like [App.Health], but also lists the problems that each node reports.
 	ClusterHealth(ctx context.Context, namespace, service string) (ServiceHealth, error)
 }
 
@@ -52,7 +52,7 @@ type UpstreamHealth struct {
 
 var serviceHealth = methods{http.MethodGet: {run: getHealth, need: reads}}
 
-// healthSegment follows the path of a service.
+// healthSegment is the last path segment of a service's health endpoint.
 const healthSegment = "health"
 
 func getHealth(c *call) (*reply, error) {

@@ -16,7 +16,7 @@ import (
 const (
 	historyLimit    = 50
 	maxHistoryLimit = 1000
-	maxListed       = 100 // changes of each
+	maxListed       = 100 // changes listed per transaction
 )
 
 // historyPath reports whether a path is history/<index> or history/<index>/revert.
@@ -210,7 +210,8 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 		return nil, err
 	}
 	if len(changes) == 0 {
-		body := adminapi.Applied{Results: []adminapi.Effect{}} // any index but 0 could be that of another change
+		// Index stays 0, since any other value could identify an unrelated change.
+		body := adminapi.Applied{Results: []adminapi.Effect{}}
 		return dataReply(http.StatusOK, body, append(undo.Warnings, "there is nothing to undo: everything is as it was before")), nil
 	}
 	origin := c.origin()
@@ -225,7 +226,7 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 
 // seenTransaction returns t with only the changes that the caller may see, or nil if nothing in it is visible.
 func (c *call) seenTransaction(t *state.Transaction) *state.Transaction {
-	if t == nil || len(t.Changes) == 0 && c.rights.everywhere() { // the restore of a backup
+	if t == nil || len(t.Changes) == 0 && c.rights.everywhere() { // a transaction without changes, such as a restore
 		return t
 	}
 	seen := *t

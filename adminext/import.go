@@ -34,18 +34,18 @@ type upload struct {
 	Upstream string `json:"upstream"`
 	Security bool   `json:"security"`
 
-	target resource.Namespace // zero if it does not exist
+	target resource.Namespace // the stored namespace to import into; zero if it does not exist
 }
 
-// converted is the content of an upload.
+// converted holds the resources read from an upload.
 type converted struct {
 	format   string
 	objects  []resource.Object
 	warnings []string
 }
 
-// importFile creates the resources of a file, all or none. It replaces only namespaces: merging with existing routes,
-// without losing their guards, is the job of dgate-cli import.
+// importFile atomically creates the resources in an uploaded file. It never replaces existing resources, except for
+// namespaces. Only dgate-cli import can merge a file with existing routes while keeping their guards.
 func importFile(c *call) (*reply, error) {
 	dryRun, err := c.flag("dryRun")
 	if err != nil {
@@ -127,7 +127,7 @@ func (u upload) convert() (found converted, err error) {
 		found, err = u.fromResourceFile()
 	}
 	switch {
-	case err != nil && found.format == "openapi": // it names the field to set
+	case err != nil && found.format == "openapi": // the error names the request field to set
 		return found, resource.ValidationError(err)
 	case err != nil:
 		return found, resource.Errorf(resource.BadRequest, "%v", err)
@@ -135,7 +135,7 @@ func (u upload) convert() (found converted, err error) {
 		return found, resource.Errorf(resource.BadRequest, "%s has no resources", u.Name)
 	case len(found.objects) > state.MaxOps:
 		return found, resource.Errorf(resource.TooLarge, "%s has more than %d resources%s", u.Name, state.MaxOps, uploadHint)
-	case found.format != "resources": // uploads of one name are not versions of one file
+	case found.format != "resources": // the owner omits the file name, because uploads with the same name may be unrelated
 		owner := reimport.New(found.format, "upload", nil, found.objects)
 		for _, obj := range found.objects {
 			owner.Mark(obj)

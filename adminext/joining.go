@@ -9,7 +9,7 @@ import (
 
 // clusteredApp is an [App] whose store can be open before it has the resources of its cluster.
 type clusteredApp interface {
-	// AwaitResources returns nil once it has them. It may fail without waiting.
+	// AwaitResources returns nil once this node has the cluster's resources. It may fail without waiting.
 	AwaitResources(ctx context.Context) error
 }
 
@@ -26,8 +26,8 @@ func (c *call) requireData(e endpoint) error {
 	return nil
 }
 
-// readsData reports whether a response comes from the local copy of the data. Writes need a leader anyway, and the
-// endpoints about the node must work while it joins.
+// readsData reports whether the endpoint responds from this node's copy of the data. It is false for writes, which need
+// a leader anyway, and for node status endpoints, which must work while the node joins.
 func (c *call) readsData(e endpoint) bool {
 	segments, _ := splitPath(c.r.URL)
 	if len(segments) == 0 {

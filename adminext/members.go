@@ -14,7 +14,8 @@ import (
 // Member is a node of the cluster.
 type Member = adminapi.Member
 
-// tolerance is how many more voters can fail now, which is less while some are unreachable.
+// tolerance returns how many more voters can fail without losing quorum. Voters that are unreachable or have failing
+// storage count as already failed.
 func tolerance(members []Member) int {
 	voters, healthy := 0, 0
 	for _, m := range members {
@@ -56,7 +57,7 @@ func clusterRemove(c *call) (*reply, error) {
 	return c.removeMember(request.ID, request.Force)
 }
 
-// deleteMember exists for compatibility with clients of the Rust successor.
+// deleteMember handles DELETE /cluster/members/<id>, for compatibility with clients of the Rust version of DGate.
 func deleteMember(c *call) (*reply, error) {
 	return c.removeMember(c.key[0], c.r.URL.Query().Get("force") == "true")
 }
@@ -73,7 +74,7 @@ func (c *call) removeMember(name string, force bool) (*reply, error) {
 	return c.done(c.app.Operations().Remove(c.r.Context(), id, force))
 }
 
-// memberID is the id of the member that has this id, address, or name.
+// memberID resolves a member's ID, name or address to its ID.
 func (c *call) memberID(name string) (string, error) {
 	members, err := c.members()
 	if err != nil {

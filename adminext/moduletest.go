@@ -16,8 +16,8 @@ import (
 type ModuleTest struct {
 	Module  *resource.Module
 	Request explain.Request
-	// Upstream is the stubbed response to the module's upstream and other outgoing requests. If empty, each request
-	// is echoed as JSON.
+	// Upstream is the mock response body for all outgoing requests, including those to the upstream. If it is empty,
+	// each request is echoed as JSON.
 	Upstream string
 	// SkipGuards omits the policies that require credentials or an allowed address.
 	SkipGuards bool

@@ -11,7 +11,7 @@ import (
 // lagWarning is how many log entries a member may lag before the status reports it.
 const lagWarning = 1000
 
-// shownServices is how many problems of services, and of modules, are suggested as next steps.
+// shownServices limits the service problems listed as next steps. The same limit applies to module problems.
 const shownServices = 10
 
 // nextSteps returns suggested actions for the operator, most important first.
@@ -50,7 +50,7 @@ func nextSteps(s Status) []string {
 		add("this node responds with 503 on routes whose policy failed to load: %s", s.Table.Policies)
 	}
 	modules := 0
-	for _, fault := range s.SelfCheck { // the other checks have fields of their own
+	for _, fault := range s.SelfCheck { // other kinds of fault were reported above, from their own status fields
 		switch {
 		case fault.Check == adminapi.CheckLeader && s.Leader != "":
 			add("%s", fault.Error)
@@ -67,7 +67,7 @@ func nextSteps(s Status) []string {
 		add("%s", warning)
 	}
 	if len(todo) > 0 && (s.Superseded || s.Removed || s.Joining != "") {
-		return todo // its view of the other members is stale
+		return todo // this node's view of the other members is stale
 	}
 	todo = append(append(todo, memberSteps(s)...), s.Services[:min(len(s.Services), shownServices)]...)
 	if more := len(s.Services) - shownServices; more > 0 {
@@ -89,7 +89,7 @@ func memberSteps(s Status) []string {
 				reachable++
 			}
 		}
-		if m.Role == "nonvoter" { // also a spare, which is promoted when a voter slot opens
+		if m.Role == "nonvoter" { // includes spares, which are promoted when a voter slot opens
 			waiting++
 		}
 		if m.Version != "" {

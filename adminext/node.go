@@ -121,7 +121,8 @@ func healthz(c *call) (*reply, error) {
 // readyWait bounds how long a readiness check waits for the app to become ready.
 const readyWait = time.Second
 
-// readyz reports whether the node accepts writes. It opens the store, and reports an error in doing so as not being ready.
+// readyz reports whether the node accepts writes. It opens the store if necessary; if that fails, the node is not
+// ready.
 func readyz(c *call) (*reply, error) {
 	if c.draining() {
 		return shuttingDown(), nil
@@ -131,7 +132,8 @@ func readyz(c *call) (*reply, error) {
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), readyWait)
 	defer cancel()
-	err := c.app.Ready(ctx) // first, because it may wait for the modules that the status reports on
+	// Call Ready before Status, because Ready may wait for modules to compile and Status reports the result.
+	err := c.app.Ready(ctx)
 	status, failed := c.app.Status(c.r.Context())
 	if failed != nil {
 		return c.notReady(failed), nil
@@ -142,7 +144,7 @@ func readyz(c *call) (*reply, error) {
 	rep := jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()})
 	if err != nil {
 		rep = c.notReady(err)
-	} else if len(status.SelfCheck) > 0 { // all nodes have the fault, and must accept the write that repairs it
+	} else if len(status.SelfCheck) > 0 { // no peer is healthier, so stay ready to accept the write that repairs the fault
 		rep = jsonReply(http.StatusOK, health{Status: adminapi.Degraded, Error: adminapi.SelfCheckFailed(status.SelfCheck.Checks()), Version: c.app.Version()})
 	}
 	rep.header.Set("X-Raft-State", title(status.Role))

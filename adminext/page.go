@@ -22,7 +22,7 @@ type page struct {
 	data          []json.RawMessage
 }
 
-// page reads the part of a collection that the query asks for.
+// page reads the documents selected by the query parameters limit, offset and after.
 func (c *call) page(of resource.Key) (p page, err error) {
 	if p.limit, err = c.number("limit", defaultLimit); err != nil {
 		return p, err
@@ -50,7 +50,7 @@ func (c *call) page(of resource.Key) (p page, err error) {
 	return p, err
 }
 
-// eachDocument calls take with the documents of a page of the collection that a key is in.
+// eachDocument calls take for each document in page p. The key identifies the collection.
 func (c *call) eachDocument(of resource.Key, p page, take func(state.Record) error) error {
 	if err := c.rights.see(of); err != nil {
 		return err

@@ -9,9 +9,9 @@ import (
 // prefix is the first segment of every path.
 const prefix = "dgate"
 
-// splitPath splits the escaped path and decodes each segment once. An encoded slash or dot stays within its segment,
-// so it names a resource that does not exist. ok is false for paths outside the prefix and for those with an empty
-// segment, such as a trailing slash.
+// splitPath returns the path segments after the prefix, each decoded once. An encoded slash or dot stays within its
+// segment, so it can only name a nonexistent resource. ok is false if the path is outside the prefix or has an empty
+// segment, as after a trailing slash.
 func splitPath(u *url.URL) (segments []string, ok bool) {
 	raw := strings.Split(u.EscapedPath(), "/")
 	if len(raw) < 2 || raw[0] != "" || raw[1] != prefix {
@@ -19,7 +19,7 @@ func splitPath(u *url.URL) (segments []string, ok bool) {
 	}
 	raw = raw[2:]
 	if len(raw) == 0 || len(raw) == 1 && raw[0] == "" {
-		return nil, true // the banner, with and without the slash
+		return nil, true // /dgate or /dgate/
 	}
 	for _, r := range raw {
 		s, err := url.PathUnescape(r)

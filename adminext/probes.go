@@ -82,10 +82,10 @@ func (p *Probes) run(probe func(*call) (*reply, error), r *http.Request) (code i
 	return rep.status, body.Status
 }
 
-// statusNotReady is the status of a failed probe that has no more specific one.
+// statusNotReady is the default status text of a failed probe.
 const statusNotReady = "not ready"
 
-// TrafficReporter is an [App] that can be unfit for client requests while it runs.
+// TrafficReporter is an [App] that reports whether it is ready to serve client requests.
 type TrafficReporter interface {
 	// ReadyForTraffic returns nil if a load balancer should send requests to this node.
 	ReadyForTraffic(ctx context.Context) error
@@ -104,7 +104,8 @@ func readyForTraffic(c *call) (*reply, error) {
 	return healthz(c)
 }
 
-// started is the probe that holds a rolling restart at a node that has not rejoined, or has faults of its own.
+// started is the startup probe. It fails while the node has not rejoined its cluster or has more faults than a peer,
+// which pauses a rolling restart.
 func started(c *call) (*reply, error) {
 	if app, ok := c.app.(interface{ Started(context.Context) error }); ok && !caddy.Exiting() {
 		if err := app.Started(c.r.Context()); err != nil {
@@ -114,7 +115,8 @@ func started(c *call) (*reply, error) {
 	return healthz(c)
 }
 
-// draining reports whether the request's listener closes after Caddy's shutdown_delay, in an exit or a reload.
+// draining reports whether the request's listener is about to close. That is the case during Caddy's shutdown_delay, on
+// exit or reload.
 func (c *call) draining() bool {
 	if caddy.Exiting() {
 		return true

@@ -41,7 +41,7 @@ var raftChanges = []string{
 	"AddVoter", "AddNonvoter", "DemoteVoter", "RemoveServer", "LeadershipTransfer", "LeadershipTransferToServer", "Snapshot", "Shutdown",
 }
 
-// raftRequest is the body of these commands.
+// raftRequest is the request body of a /raftadmin/ command.
 type raftRequest struct {
 	ID        string `json:"id"`
 	Address   string `json:"address"`

@@ -13,7 +13,7 @@ type reply struct {
 	status int
 	header http.Header
 	body   []byte
-	sent   bool // whether it has been written already
+	sent   bool // the endpoint has already written the response
 }
 
 func emptyReply(status int) *reply { return &reply{status: status, header: http.Header{}} }

@@ -63,7 +63,8 @@ func (c *call) read(key resource.Key) (record state.Record, err error) {
 	return record, err
 }
 
-// list returns the kind's resources in a namespace, which must exist, or for "" in all that the caller may see.
+// list returns the resources of c.kind in a namespace, which must exist. An empty namespace selects all namespaces that
+// the caller may see.
 func (c *call) list(namespace string) ([]json.RawMessage, error) {
 	if namespace != "" {
 		if err := c.rights.in(namespace); err != nil {
@@ -106,7 +107,7 @@ func checkNamespace(r *state.Reader, name string) error {
 	return err
 }
 
-// marshal returns a stored resource as responses show it.
+// marshal encodes a stored resource for an API response.
 func marshal(record state.Record) (json.RawMessage, error) {
 	obj, err := record.Object()
 	if err != nil {
@@ -146,7 +147,7 @@ func (c *call) remove(key resource.Key) error {
 	return err
 }
 
-// warnInHeader is warn for a response without a body.
+// warnInHeader logs warnings and sends them as X-DGate-Warning headers, for responses without a body.
 func (c *call) warnInHeader(warnings []string) {
 	c.warn(warnings)
 	for _, w := range warnings {

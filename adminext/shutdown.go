@@ -14,13 +14,13 @@ import (
 const (
 	// exitGrace is how long an admin request, such as the download of a backup, may delay Caddy's exit.
 	exitGrace = 6 * time.Second
-	// tailGrace is the same for a tail, which has no end.
+	// tailGrace replaces exitGrace for tail streams, which never finish on their own.
 	tailGrace = 200 * time.Millisecond
 )
 
-// serveUntil serves a request of a server that has stopped accepting connections once closing is done. Requests
-// outlive a reload, except a tail on a site: its client is told to reconnect, and so passes the new configuration's
-// authentication.
+// serveUntil serves a request, and limits how long it may continue after closing is done, which means that the server
+// has stopped accepting connections. Most requests survive a reload. A tail stream on a site does not: its client is
+// told to reconnect, so that the new configuration authenticates it.
 func (h *Handler) serveUntil(closing context.Context, site bool, w http.ResponseWriter, r *http.Request) {
 	grace, due := exitGrace, caddy.Exiting
 	segments, _ := splitPath(r.URL)

@@ -45,7 +45,7 @@ type Site struct {
 
 	handler *Handler
 	closing context.Context     // done when the server stops accepting connections
-	sums    [][sha256.Size]byte // of the tokens
+	sums    [][sha256.Size]byte // SHA-256 hashes of Tokens
 	open    bool                // no known authentication applies
 	foreign bool                // a bearer token may be meant for an earlier handler
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// splitBrainSteps returns advice for when a recovery without some members has left two clusters. Only an operator can
-// decide which to keep.
+// splitBrainSteps returns advice for a cluster that has split in two because it was recovered without some of its
+// members. Only an operator can decide which cluster to keep.
 func splitBrainSteps(s Status) []string {
 	why := fmt.Sprintf("another cluster was recovered: %s; this node is in cluster %s", moved(s), s.ClusterID)
 	if s.Leader == "" {
@@ -28,8 +28,8 @@ func splitBrainSteps(s Status) []string {
 	return todo
 }
 
-// incompatibleSteps returns advice for members that are running but incompatible. The advice for lost members would
-// destroy the cluster here.
+// incompatibleSteps returns advice about members that are running but incompatible. They must not be treated as lost,
+// because removing them or recovering would destroy the cluster.
 func incompatibleSteps(s Status) []string {
 	others := 0
 	var found []Member
@@ -91,7 +91,7 @@ func sameNames(s Status) []string {
 // moved lists the IDs of the other clusters that members now belong to.
 func moved(s Status) string { return ofMoved(s, ", ", func(m Member) string { return m.ClusterID }) }
 
-// movedTo lists the addresses of those members.
+// movedTo lists the addresses of the members that now belong to another cluster.
 func movedTo(s Status) string { return ofMoved(s, " ", func(m Member) string { return m.Address }) }
 
 func ofMoved(s Status, between string, what func(Member) string) string {

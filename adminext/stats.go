@@ -18,7 +18,7 @@ import (
 
 // StatsReporter is an [App] that keeps request statistics.
 type StatsReporter interface {
-	// Stats queries all nodes. It is called after State.
+	// Stats returns a reporter that queries all nodes. It is called after State.
 	Stats() *traffic.Reporter
 }
 
@@ -30,7 +30,8 @@ const (
 
 type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, error)
 
-// statistics returns the endpoint of a query that takes params, beside those that all take.
+// statistics returns the endpoint for a statistics query. It accepts the query parameters in params, plus namespace,
+// consistency and index.
 func statistics(run statsQuery, params ...string) methods {
 	params = append(params, "namespace", "consistency", "index")
 	return methods{http.MethodGet: {need: reads, run: func(c *call) (*reply, error) {
@@ -66,7 +67,8 @@ func (c *call) stats() (*traffic.Reporter, error) {
 	return app.Stats(), nil
 }
 
-// visible returns the namespaces that the parameter namespace selects for the caller, or nil for all.
+// visible resolves the "namespace" query parameter to the namespaces that the caller may see. A nil result means all
+// namespaces.
 func (c *call) visible(namespace string) ([]string, error) {
 	switch {
 	case namespace != "" && namespace != everywhere:
@@ -111,7 +113,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 		if class, ok := strings.CutSuffix(text, "xx"); ok {
 			low, high = class+"00", class+"99"
 		}
-		q.MinStatus, _ = strconv.Atoi(low) // 0 if it is no number
+		q.MinStatus, _ = strconv.Atoi(low) // invalid text yields 0, which is rejected below
 		if q.MaxStatus, _ = strconv.Atoi(high); q.MinStatus < 100 || q.MaxStatus > 999 {
 			return q, badParam("status must be a status such as 429, or a class such as 5xx")
 		}
@@ -135,7 +137,7 @@ func parseMoment(name, text string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// retained limits the range of a query to the time for which there are statistics.
+// retained clamps the time range of a query to the retention period.
 func retained(q traffic.Query) traffic.Query {
 	now := time.Now()
 	clamp := func(t time.Time) time.Time { return now.Add(-min(max(now.Sub(t), 0), traffic.Retention)) }

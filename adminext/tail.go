@@ -61,7 +61,8 @@ func watch(c *call) (*reply, error) {
 	return &reply{sent: true}, nil
 }
 
-// earlierFailures returns the function that reads the first batch for the parameter since, or nil if that is empty.
+// earlierFailures returns a function that builds the first batch of a tail: the failed requests since the given time.
+// It returns nil if since is empty.
 func (c *call) earlierFailures(filter tail.Filter, since string) (func(unreached []string) tail.Batch, error) {
 	if since == "" {
 		return nil, nil

@@ -23,8 +23,8 @@ func (c *call) trusted(what string) error {
 	return nil
 }
 
-// remote reports whether a request arrived on a site or over TLS, rather than on Caddy's local admin endpoint. Access
-// there can be restricted by method.
+// remote reports whether a request arrived on a site or over TLS, rather than on Caddy's local admin endpoint.
+// Operators can restrict remote clients by HTTP method.
 func remote(r *http.Request) bool {
 	_, site := visitOf(r)
 	return site || r.TLS != nil

@@ -55,7 +55,7 @@ func (c *call) checkUnknown(data []byte, filled any) ([]string, error) {
 // unknownFields returns a warning for each field that json.Unmarshal ignores when it fills a struct of type t.
 func unknownFields(data []byte, t reflect.Type) (warnings []string) {
 	var members map[string]json.RawMessage
-	_ = json.Unmarshal(data, &members) // the caller has decoded it
+	_ = json.Unmarshal(data, &members) // the caller has already decoded data successfully
 	var names []string
 	for _, f := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")

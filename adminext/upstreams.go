@@ -23,8 +23,9 @@ type upstreamStatus struct {
 	Fails    int    `json:"fails"`
 }
 
-// upstreamsRoutes adds the upstreams of services to Caddy's list. The pattern has a method, and so wins over Caddy's own.
-// Sharing Caddy's counters instead would let a service and a reverse proxy eject each other's upstreams.
+// upstreamsRoutes returns a route that adds the upstreams of DGate services to Caddy's /reverse_proxy/upstreams. Its
+// pattern includes a method, so it takes precedence over Caddy's route. Services do not share Caddy's counters, because
+// a service and a reverse_proxy could then mark each other's upstreams as unhealthy.
 func upstreamsRoutes() []caddy.AdminRoute {
 	info, err := caddy.GetModule("admin.api.reverse_proxy")
 	if err != nil {

@@ -13,10 +13,10 @@ import (
 // Quota is a consumer's use of a limit.
 type Quota = ratelimit.Quota
 
-// ModelUsage is a consumer's tokens for one model.
+// ModelUsage counts the LLM tokens that a consumer has used with one model.
 type ModelUsage = ratelimit.ModelUsage
 
-// modelRow lists a [ModelUsage] among quotas.
+// modelRow gives a [ModelUsage] the fields of a quota, so that both can appear in one list.
 type modelRow struct {
 	ModelUsage
 	Window string `json:"window"`
@@ -24,7 +24,7 @@ type modelRow struct {
 	Used   int64  `json:"used"`
 }
 
-// usageSegment follows the path of a consumer.
+// usageSegment is the last path segment of a consumer's usage endpoint.
 const usageSegment = "usage"
 
 // consumerUsage are the endpoints of a consumer's quotas.

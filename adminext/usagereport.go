@@ -24,7 +24,7 @@ type usageReporter interface {
 	UsageReport(namespace string, previous bool) func(*resource.Consumer) []ratelimit.PeriodUsage
 }
 
-// usageParams has the parameters of a usage report, with their values unless any is allowed.
+// usageParams maps each query parameter of a usage report to its allowed values. A nil list allows any value.
 var usageParams = map[string][]string{
 	"period": {"current", "previous"}, "format": {"json", "csv"}, "namespace": nil, "consistency": nil, "index": nil,
 }
@@ -91,11 +91,12 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 	end()
-	_ = out.Flush() // the client has left
+	_ = out.Flush() // an error means that the client has disconnected
 	return &reply{sent: true}, nil
 }
 
-// consumersAfter reads the names and plans of the next consumers. No transaction stays open for a slow client.
+// consumersAfter returns the next page of consumers after name, with only their names and plans. Reading in pages keeps
+// a slow client from holding a transaction open.
 func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer, err error) {
 	const size = 1000
 	err = c.db.View(func(r *state.Reader) error {
@@ -114,7 +115,8 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 	return page, err
 }
 
-// usageJSON writes the usual envelope. Like usageCSV, it leaves write errors to w.
+// usageJSON writes rows inside the standard JSON envelope. Like usageCSV, it ignores write errors; the caller gets them
+// when it flushes w.
 func usageJSON(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	fmt.Fprint(w, `{"data":[`)
 	rows, separator := json.NewEncoder(w), ""
@@ -131,7 +133,8 @@ func usageCSV(w io.Writer) (write func(*ratelimit.PeriodUsage), end func()) {
 	return func(row *ratelimit.PeriodUsage) {
 		cells := adminapi.UsageCells(row)
 		for i, text := range cells {
-			if strings.IndexAny(strings.TrimSpace(text), "=+-@") == 0 { // a formula to a spreadsheet; clients choose model names
+			// Prevent spreadsheet formula injection, since clients choose model names.
+			if strings.IndexAny(strings.TrimSpace(text), "=+-@") == 0 {
 				cells[i] = "'" + text
 			}
 		}

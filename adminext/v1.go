@@ -6,14 +6,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// v1Collection are the endpoints of the original DGate for a kind as a whole.
+// v1Collection holds the original DGate's endpoints at /api/v1/<kind>.
 var v1Collection = methods{
 	http.MethodGet:    {run: listV1, need: reads},
 	http.MethodPut:    {run: putV1, need: writes},
 	http.MethodDelete: {run: deleteBodyV1, need: writes},
 }
 
-// v1One are its endpoints for one resource, with the rest of the key in the query.
+// v1One returns the original DGate's endpoints at /api/v1/<kind>/<name>. The rest of the key is in the query.
 func v1One(kind *resource.Kind) methods {
 	m := methods{http.MethodGet: {run: getV1, need: reads}}
 	if quirkOf(kind.Name).byPath {
@@ -78,7 +78,7 @@ func (c *call) complete(obj resource.Object) error {
 	return err
 }
 
-// deleteBodyV1 removes what the body names.
+// deleteBodyV1 deletes the resource named in the request body.
 func deleteBodyV1(c *call) (*reply, error) {
 	obj, _, err := c.readLenient()
 	if err != nil {
@@ -111,7 +111,7 @@ func getV1(c *call) (*reply, error) {
 	return c.get(key)
 }
 
-// keyV1 takes the last value of the key from the path and the others from the query.
+// keyV1 builds a resource key. The last key field comes from the path, and the others from the query.
 func (c *call) keyV1() (resource.Key, error) {
 	fields := c.kind.KeyFields()
 	values := make([]string, len(fields))
@@ -128,7 +128,7 @@ func (c *call) keyV1() (resource.Key, error) {
 	return key, err
 }
 
-// asV1 gives a write's not-found error the status absent, as the original DGate did.
+// asV1 overrides the HTTP status of a not-found error from a write, to match the original DGate.
 func asV1(err error, absent int) error {
 	if resource.CodeOf(err) == resource.NotFound {
 		return &statusError{absent, err}

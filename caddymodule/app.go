@@ -117,13 +117,13 @@ type App struct {
 	proxy    *handlers.Proxy
 	policies *handlers.Policies
 	headers  handlers.GlobalHeaders
-	tags     []string               // Tags, expanded
-	keks     []*keyring.KEK         // from EncryptionKey and the cluster secrets
+	tags     []string               // Tags with placeholders expanded
+	keks     []*keyring.KEK         // key-encryption keys, from EncryptionKey and the cluster secrets
 	cluster  *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
 	allowed  []resource.HostPattern // parsed from AllowedDomains
 	objects  manifest.Resources     // read from the resource files
-	bundles  *npm.Cache             // of the modules in objects
-	recheck  bool                   // whether to check the objects that are stored as listed
+	bundles  *npm.Cache             // caches the bundled code of the modules in objects
+	recheck  bool                   // whether to validate objects again even if they are unchanged
 
 	background sync.WaitGroup
 	stop       context.CancelFunc // cancels the background work; nil if there is none
@@ -140,10 +140,10 @@ func (*App) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "dgate", New: func() caddy.Module { return new(App) }}
 }
 
-// UnmarshalJSON implements [json.Unmarshaler]. Caddy does not call it for an app that is loaded only because a
-// handler needs it, which distinguishes such an app from a configured one.
+// UnmarshalJSON implements [json.Unmarshaler]. It also records that the app was configured explicitly: Caddy does not
+// call it when it loads the app only because a handler needs it.
 func (a *App) UnmarshalJSON(data []byte) error {
-	type fields App // without this method
+	type fields App // has no UnmarshalJSON, which avoids recursion
 	a.stores = true
 	return resource.StrictJSON(data, (*fields)(a))
 }
@@ -232,7 +232,7 @@ func (a *App) settings() node.Settings {
 		},
 	}
 	if a.Limits != nil {
-		s.Fetch, _ = parsePolicy(a.Limits.Fetch) // checked before
+		s.Fetch, _ = parsePolicy(a.Limits.Fetch) // Provision has validated the value
 	}
 	return s
 }
@@ -260,16 +260,16 @@ func (a *App) Start() error {
 	if !a.stores && !open {
 		return nil
 	}
-	if err := a.node.Start(a.ctx); err != nil { // the store has its own limit, which allows for rebuilding its state
+	if err := a.node.Start(a.ctx); err != nil { // no timeout here: the store has its own, long enough to rebuild its state
 		return err
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
 	defer cancel()
 	if open {
-		a.node.Unlock(ctx) // with the keys of this configuration
+		a.node.Unlock(ctx) // decrypt secrets with this configuration's keys
 	}
 	a.saveBundles()
-	return a.store(a.ctx) // compiling takes as long as the files need; each wait for the store has its own timeout
+	return a.store(a.ctx) // no overall timeout, because compiling may take long; each wait for the store has its own
 }
 
 // Stop implements [caddy.App]. Requests may still be running, so nothing that they use is torn down here.
@@ -281,8 +281,8 @@ func (a *App) Stop() error {
 	return nil
 }
 
-// Cleanup implements [caddy.CleanerUpper]. In-flight requests may still use the node, so the app keeps its reference;
-// the node is closed if no other configuration uses it.
+// Cleanup implements [caddy.CleanerUpper]. It closes the node unless another configuration uses it. a.node stays set,
+// because in-flight requests may still use it.
 func (a *App) Cleanup() error {
 	if a.proxy != nil {
 		a.proxy.Close()

@@ -62,9 +62,9 @@ func (a *App) backupOptions() (backup.Options, error) {
 	return options, errors.Join(errs[:]...)
 }
 
-// checkBackupDir rejects values that are valid directory names, but were not meant as such.
+// checkBackupDir rejects URLs and words such as "off". They are valid directory names, but almost certainly mistakes.
 func checkBackupDir(dir string) error {
-	if scheme, _, isURL := strings.Cut(dir, "://"); isURL { // the rest may have a password
+	if scheme, _, isURL := strings.Cut(dir, "://"); isURL { // show only the scheme, because the URL may contain a password
 		return fmt.Errorf("backup takes a local directory, not a URL (%s://): mount the storage, or copy the files there", scheme)
 	}
 	if slices.Contains([]string{"off", "false", "no", "none", "on", "true", "yes"}, strings.ToLower(dir)) {

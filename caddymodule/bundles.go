@@ -12,12 +12,12 @@ import (
 
 // runningApp returns the app of the configuration that is in effect, or nil.
 func runningApp() *App {
-	app, _ := caddy.ActiveContext().AppIfConfigured("dgate") // there is none before the first start
+	app, _ := caddy.ActiveContext().AppIfConfigured("dgate") // fails before the first configuration starts
 	running, _ := app.(*App)
 	return running
 }
 
-// bundleCache returns the bundles of the resource files as this node has loaded them last.
+// bundleCache returns a cache with the module bundles from the last time this node loaded its resource files.
 func (a *App) bundleCache() *npm.Cache {
 	cache := new(npm.Cache)
 	if running := runningApp(); running != nil {
@@ -29,14 +29,16 @@ func (a *App) bundleCache() *npm.Cache {
 	return cache
 }
 
-// saveBundles is for a running node only: the files of a command that another user runs would not be its own.
+// saveBundles writes the bundle cache to disk. Only a running node may call it: a command such as caddy validate may
+// run as another user, and would create files that the node does not own.
 func (a *App) saveBundles() {
 	if err := a.bundles.Save(); err != nil {
 		a.logger.Warn("failed to cache the bundles of modules; the next start bundles them again", zap.Error(err))
 	}
 }
 
-// changesChecks reports whether this is a reload that changes an option by which resources are accepted.
+// changesChecks reports whether this is a reload that changes limits, env or directives. These options affect which
+// resources are valid.
 func (a *App) changesChecks() bool {
 	old := runningApp()
 	return old != nil && !reflect.DeepEqual([]any{old.Limits, old.Env, old.Directives}, []any{a.Limits, a.Env, a.Directives})

@@ -102,7 +102,8 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		case "default_namespace":
 			err = a.unmarshalDefaultNamespace(d)
 		case "allowed_domains":
-			err = words(d, &a.AllowedDomains, func([]string) error { return nil }) // checked with placeholders expanded
+			// Provision validates the patterns after expanding placeholders.
+			err = words(d, &a.AllowedDomains, func([]string) error { return nil })
 		case "resources":
 			err = list(d, func(file string) { a.Resources = append(a.Resources, handlers.Beside(d, file)) })
 		case "global_headers":
@@ -116,7 +117,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		case "directives":
 			err = words(d, &a.Directives, func(names []string) error { return handlers.Directives(names).Check() })
 		case "encryption_key":
-			keys := d.RemainingArgs() // with their commas: see keyring.ParseKEK
+			keys := d.RemainingArgs() // commas are not stripped here; see keyring.ParseKEK
 			if len(keys) == 0 {
 				return d.ArgErr()
 			}

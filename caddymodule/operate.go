@@ -34,7 +34,8 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	found, err := o.Node.Members(ctx)
 	asking.Wait()
 	checks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks()}
-	leaderless := !slices.ContainsFunc(found, func(m raftstorage.Member) bool { return m.Leader }) // which the status reports once
+	// The status reports a missing leader once, not for each member.
+	leaderless := !slices.ContainsFunc(found, func(m raftstorage.Member) bool { return m.Leader })
 	if err != nil {
 		return []adminext.Member{o.self(err.Error())}, nil
 	}
@@ -89,9 +90,9 @@ func (o operations) Backup(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// Restore implements [adminext.Cluster]. Like any write, it returns once this node routes by the result.
+// Restore implements [adminext.Cluster]. Like any write, it returns once this node's routing reflects the change.
 func (o operations) Restore(ctx context.Context, r io.Reader) error {
-	db := o.DB() // first, because it is nil once the store closes
+	db := o.DB() // get the DB now, because DB returns nil once the store closes
 	if err := o.Node.Restore(ctx, r); err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func (a *App) Ready(ctx context.Context) error {
 // ReadyForTraffic implements [adminext.TrafficReporter]. A node that will never get another change is not ready.
 func (a *App) ReadyForTraffic(ctx context.Context) error {
 	if !a.stores && !a.node.Open() {
-		return nil // only scripts, which open the store when they need it
+		return nil // the configuration has only scripts, which open the store on demand
 	}
 	if err := a.node.CheckServing(ctx); err != nil {
 		return err
@@ -80,7 +80,8 @@ func (a *App) Started(ctx context.Context) error {
 	if err := cmp.Or(a.node.Rejoined(), a.node.CheckCompiled(ctx)); err != nil {
 		return err
 	}
-	// A follower has a peer to compare with, even if that has not responded in time.
+	// A follower always has a peer, its leader. If no peer could be compared, fail rather than assume that the faults
+	// are shared.
 	if c := a.node.Compare(); c.Own || c.Unknown && a.node.Store.Follows() {
 		return selfCheckError(c.Faults)
 	}

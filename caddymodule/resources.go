@@ -32,7 +32,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Resources, error) {
 	}
 	unset := false
 	files, err := manifest.Reader{MaxSize: manifest.MaxExport, Bundles: bundles, Listed: a.Env, Env: func(name string) (string, bool) {
-		value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to it
+		value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to environment variables
 		unset = unset || !set
 		return value, set
 	}}.Read(patterns)
@@ -123,8 +123,8 @@ func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, e
 	}
 }
 
-// maintain keeps the record of the loaded files usable for the next start, without applying them: it writes the
-// record at the end of a rolling upgrade, and encrypts it again after a restore has replaced the data keys.
+// maintain keeps the stored record of the loaded resource files usable for the next start. It writes the record when a
+// rolling upgrade completes, and re-encrypts it after a restore has replaced the data keys. It never applies the files.
 func (a *App) maintain(ctx context.Context, recorded bool, restore string) error {
 	if len(a.objects) == 0 {
 		return nil
@@ -163,11 +163,11 @@ func (a *App) lastRestore() string {
 	if db == nil {
 		return ""
 	}
-	last, _, _ := db.LastRestore() // load reports a store that cannot be read
+	last, _, _ := db.LastRestore() // load reports read errors
 	return last.ID
 }
 
-// load passes the resource files to the store, and logs what it leaves out.
+// load applies the resource files to the store, and logs any resources that were skipped.
 func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	listed := listedOf(a.objects)
 	for i := range listed {
@@ -249,7 +249,8 @@ func (a *App) AwaitResources(ctx context.Context) error {
 	return a.node.CheckServing(ctx)
 }
 
-// servingConsumers keeps a node that has not joined its cluster from rejecting valid API keys as unknown.
+// servingConsumers looks up API keys only once the node has its cluster's resources. Before that, valid keys would be
+// rejected as unknown.
 type servingConsumers struct{ app *App }
 
 // Consumer implements [handlers.Consumers].

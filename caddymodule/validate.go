@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// tryResources reports the errors that the resource files would cause at startup, for a configuration that is only
-// validated. References that only an existing store could satisfy produce warnings.
+// tryResources returns the errors that the resource files would cause at startup. It is used when a configuration is
+// only validated. A reference to a resource that may already be stored is only a warning.
 func (a *App) tryResources() error {
 	if len(a.objects) == 0 {
 		return nil
@@ -27,8 +27,9 @@ func (a *App) tryResources() error {
 	return nil
 }
 
-// TryResources returns the warnings and errors from applying resources to a store that is empty except for the secret
-// values they keep. It batches them like dgate-cli apply, and stops after the first batch with errors.
+// TryResources applies resources to an empty store and returns the warnings and errors. Redacted secret values are
+// assumed to be stored already. It uses the same batches as dgate-cli apply, and stops after the first batch with
+// errors.
 func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error) {
 	objs := make([]resource.Object, len(resources))
 	for i, res := range resources {
@@ -48,7 +49,7 @@ func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (w
 			changes[n] = change.Change{Object: obj, Kept: true}
 		}
 		var more []string
-		if i < len(batches)-1 { // later batches refer to it, and must not conflict with it
+		if i < len(batches)-1 { // store this batch, so that later batches are checked against it
 			var results change.Results
 			results, err = g.Writer().Apply(ctx, changes...)
 			more = results.Warnings
@@ -81,8 +82,8 @@ func (a *App) try(ctx context.Context, changes []change.Change) (warnings []stri
 	return warnings, errors.Join(err, g.Close())
 }
 
-// complete returns the changes for the resource files, omitting those with references that only an existing store
-// could satisfy.
+// complete returns the changes for the resource files. If the node has a store or joins a cluster, it omits resources
+// that refer to something outside the files, because they cannot be checked.
 func (a *App) complete() []change.Change {
 	if joins := a.cluster != nil && len(a.cluster.Join) > 0; !joins && !a.key.Used() {
 		return changesTo(a.objects)

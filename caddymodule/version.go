@@ -6,8 +6,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
 
-// Make `caddy version` print both versions, with Caddy's first as usual. Caddy prepends CustomVersion to its own
-// output, and uses it for nothing else when it knows its version.
+// Make `caddy version` print Caddy's version and then DGate's. Caddy prepends CustomVersion to that output. As long as
+// Caddy knows its own version, it uses CustomVersion for nothing else.
 func init() {
 	simple, _ := caddy.Version()
 	if caddy.CustomVersion == "" && simple != "unknown" {

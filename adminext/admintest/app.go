@@ -166,7 +166,7 @@ func (a *App) Explain(_ context.Context, q explain.Request) (*explain.Answer, er
 	return &explain.Answer{Method: q.Method, URL: q.URL, Status: http.StatusNotFound}, nil
 }
 
-// Schedules implements [adminext.App]: there is one.
+// Schedules implements [adminext.App]. It returns one fixed schedule.
 func (a *App) Schedules() ([]adminext.Schedule, error) {
 	return []adminext.Schedule{{Namespace: "default", Module: "clean", Schedule: "@daily", Next: time.Unix(86400, 0).UTC()}}, nil
 }
@@ -184,7 +184,7 @@ func (a *App) TestModule(_ context.Context, test adminext.ModuleTest) (*adminext
 	return &adminext.ModuleTestResult{Status: http.StatusOK, Body: test.Module.Name}, nil
 }
 
-// Candidate implements [adminext.App]: it counts nothing.
+// Candidate implements [adminext.App]. It reports the newest stored candidate, with no requests counted.
 func (a *App) Candidate() *candidate.Report {
 	all, err := change.StoredCandidates(a.Store.DB())
 	if err != nil {
@@ -196,7 +196,7 @@ func (a *App) Candidate() *candidate.Report {
 	return candidate.NewReport(all[len(all)-1].Record, time.Now())
 }
 
-// Tail implements [adminext.App]: nothing happens.
+// Tail implements [adminext.App]. The hub never has any events.
 func (a *App) Tail() *tail.Hub { return tail.New(singleNode{}) }
 
 // singleNode is a cluster without peers.
@@ -223,7 +223,7 @@ func (a *App) Logger() *zap.Logger { return a.log }
 
 var _ adminext.App = (*App)(nil)
 
-// Stats implements [adminext.StatsReporter]: there has been no request.
+// Stats implements [adminext.StatsReporter]. The statistics are empty.
 func (a *App) Stats() *traffic.Reporter {
 	return &traffic.Reporter{Recorder: traffic.NewRecorder(), Cluster: singleNode{}, Node: singleNode{}}
 }

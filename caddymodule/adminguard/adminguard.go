@@ -38,7 +38,7 @@ func (*Guard) Provision(ctx caddy.Context) error {
 	if node.Forbid(addrs) {
 		return err
 	}
-	return nil // an app that is about to start reports the error; without one it does not matter
+	return nil // if there is a dgate app, its Start reports the error; otherwise there is nothing to guard
 }
 
 // Addresses returns the addresses of Caddy's admin endpoints in the configuration of ctx. It returns an error if they
@@ -82,12 +82,12 @@ func listensAt(ctx context.Context, listen, otherwise string) ([]netip.AddrPort,
 	case addr.StartPort == 0:
 		return nil, fmt.Errorf("%s: the port would be chosen at random; specify one", addr)
 	}
-	return resolve(ctx, addr.Host, uint16(addr.StartPort)) //nolint:gosec // a port
+	return resolve(ctx, addr.Host, uint16(addr.StartPort)) //nolint:gosec // a port fits in 16 bits
 }
 
 // inherited returns the address of a socket that this process inherited as a file descriptor.
 func inherited(ctx context.Context, addr caddy.NetworkAddress) ([]netip.AddrPort, error) {
-	l, err := addr.Listen(ctx, 0, net.ListenConfig{}) // a copy
+	l, err := addr.Listen(ctx, 0, net.ListenConfig{}) // duplicates the descriptor, so the listener is safe to close
 	if err != nil {
 		return nil, err
 	}

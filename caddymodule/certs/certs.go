@@ -87,12 +87,12 @@ type Keeper struct {
 	limiter  *domaintls.Limiter
 	log      *domaintls.Log
 	warnings warnings
-	waiting  sync.Map // handshake context to the name that it is waiting for; see attend
+	waiting  sync.Map // maps a handshake's context to the name it awaits; see attend
 
 	work     sync.WaitGroup
-	watching chan struct{} // signals a new configuration to watch
-	fetching chan struct{} // likewise, for prefetch
-	moved    chan struct{} // signals changed domains
+	watching chan struct{} // wakes watch when the configuration changes
+	fetching chan struct{} // wakes prefetch when the configuration changes
+	moved    chan struct{} // wakes watch when the domains change
 }
 
 // New returns the keeper of a node. It does no background work until Start is called.
@@ -176,7 +176,7 @@ func storedCertificate(ctx context.Context, storage certmagic.Storage, name stri
 // issuersIn lists the issuers that have certificates in storage.
 func issuersIn(ctx context.Context, storage certmagic.Storage) []string {
 	paths, err := storage.List(ctx, "certificates", false)
-	if err != nil { // there are none, or they cannot be read now
+	if err != nil { // no certificates are stored, or storage is unavailable
 		return nil
 	}
 	for i := range paths {

@@ -23,8 +23,8 @@ type Config struct {
 	begun   atomic.Pointer[begun]
 }
 
-// Begin must be called when the configuration starts. It caches the TLS app, because Caddy keeps writing to the state
-// behind its context.
+// Begin must be called when the configuration starts. It caches the TLS app, because later lookups through the context
+// would race with Caddy's writes.
 func (c *Config) Begin() { c.begun.Store(&begun{c.tls()}) }
 
 // begun holds what [Config.Begin] caches.
@@ -44,8 +44,8 @@ func (c *Config) tls() *caddytls.TLS {
 	return nil
 }
 
-// serves reports whether Caddy has a certificate for name regardless of domains: one that it loads, or one that it
-// manages without on-demand TLS. Domains do not affect such names.
+// serves reports whether Caddy's own configuration provides a certificate for name, either loaded or managed without
+// on-demand TLS. DGate domains do not affect such names.
 func (c *Config) serves(name string) bool {
 	app := c.tls()
 	if app == nil {
@@ -87,7 +87,7 @@ func (c *Config) issuers(name string) string {
 	case policy == nil:
 		return ""
 	case len(policy.Issuers) == 0:
-		return letsEncrypt // which is Caddy's default
+		return letsEncrypt // Caddy's default issuer
 	}
 	keys := make([]string, len(policy.Issuers))
 	for i, issuer := range policy.Issuers {

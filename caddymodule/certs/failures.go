@@ -15,10 +15,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Issuer errors are saved in Caddy's storage, so that neither nodes that share the storage nor a restarted node retry
-// an order too early.
+// Issuer errors are saved in Caddy's storage. This keeps other nodes, and this node after a restart, from retrying an
+// order too early.
 
-// failureTimeout bounds the storage operations on failures, which block Caddy.
+// failureTimeout bounds each storage access for failure records, because Caddy waits for it.
 const failureTimeout = 5 * time.Second
 
 // failure is the stored record for a name or a wider scope; see [domaintls.Scopes].
@@ -29,7 +29,7 @@ type failure struct {
 	Problem  string    `json:"problem"`
 	Type     string    `json:"type"`
 	Issuers  string    `json:"issuers,omitempty"`
-	Version  uint64    `json:"version"` // of the domain
+	Version  uint64    `json:"version"` // see domaintls.Failure.Version
 }
 
 // failures is the storage prefix of failure records.
@@ -83,7 +83,7 @@ func (k *Keeper) forget(ctx context.Context, storage certmagic.Storage, now time
 	}
 	keys, err := storage.List(ctx, failures, false)
 	if err != nil {
-		return // there are none, or they cannot be read now
+		return // no failures are stored, or storage is unavailable
 	}
 	for _, key := range keys {
 		if record, ok := loadFailure(ctx, storage, key); ctx.Err() == nil && ok && record.Ended(now) {
@@ -104,8 +104,8 @@ func (k *Keeper) obtained(storage certmagic.Storage, name string) {
 	_ = storage.Delete(ctx, failureKey(name)) // a leftover record is harmless once there is a certificate
 }
 
-// storePause is the retry delay after issuance failed because the store had no leader or no space, which is unrelated
-// to the name.
+// storePause is the retry delay when issuance fails because the store has no leader or no space. Such failures say
+// nothing about the name, so the normal backoff does not apply.
 const storePause = 10 * time.Second
 
 // failed records that the given issuers failed to issue or renew the certificate for name.
@@ -117,7 +117,7 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	k.limiter.Failed(name)
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
-	k.settle(ctx, storage, name) // so that the stored certificate is not later mistaken for a success
+	k.settle(ctx, storage, name) // record the old certificate now, so that it is not mistaken for a new one later
 	now, version := time.Now(), k.version(domain)
 	if resource.Passes(err) {
 		k.log.Refused(name, now, err.Error(), now.Add(storePause), version)
@@ -126,7 +126,7 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	failure := domaintls.Failure{Issuers: issuers, Version: version}
 	failure.Problem, failure.Type = problemOf(err)
 	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)
-	if scope != name { // it also applies to the current versions of other domains
+	if scope != name { // a wider scope must also cover the current versions of other domains
 		failure.Version = k.node.Store.Status().Applied
 		k.log.GivenUp(name)
 	}
@@ -134,7 +134,7 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	if scope != name && k.Exact(name) {
 		k.log.Learn(name, record)
 	}
-	if failure.Type != "" && record.Leaf == nil { // otherwise it is local to this node
+	if failure.Type != "" && record.Leaf == nil { // share only ACME problems for names without a certificate
 		if err := storeFailure(ctx, storage, scope, record); err != nil {
 			k.node.Logger().Warn("failed to share a certificate issuance error with other nodes", zap.String("name", name), zap.Error(err))
 		}
@@ -176,7 +176,7 @@ var errNoLeader = errors.New("waiting for the cluster to have a leader: certific
 // leaderPatience is how long a handshake waits for a leader. An election takes less.
 const leaderPatience = 2 * time.Second
 
-// awaitLeader is like led, but waits up to leaderPatience for a leader.
+// awaitLeader waits up to leaderPatience for a leader. It reports whether there is one, or storage needs none.
 func (k *Keeper) awaitLeader(ctx context.Context, storage certmagic.Storage) bool {
 	if k.led(storage) {
 		return true

@@ -46,7 +46,7 @@ var errNoPermission = errors.New(`get_certificate dgate needs a permission modul
 
 // Provision implements [caddy.Provisioner].
 func (m *Manager) Provision(ctx caddy.Context) error {
-	app, err := ctx.App("tls") // which is being provisioned, and has loaded its permission module
+	app, err := ctx.App("tls") // the TLS app is still provisioning, but has loaded its permission module
 	if err != nil {
 		return fmt.Errorf("tls app: %w", err)
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// Caddy asks a manager for a custom certificate only if its cache has none for the name, and offers no API to evict a
-// managed certificate or to take precedence over the cache: event handlers can only abort a handshake, certificate
-// selection is not a module, and loaded certificates cannot be unloaded. So this file evicts managed certificates
-// from the cache directly.
+// This file evicts managed certificates directly from Caddy's cache, because Caddy asks a manager for a custom
+// certificate only on a cache miss. Caddy has no API to evict a managed certificate or to override the cache. Event
+// handlers can only abort a handshake, certificate selection is not a module, and loaded certificates cannot be
+// unloaded.
 
 // takeOver evicts the managed certificates of names that now have a custom certificate.
 func (k *Keeper) takeOver() {
@@ -28,8 +28,8 @@ func (k *Keeper) takeOver() {
 	}
 }
 
-// takeOver evicts the managed certificate for name if a domain has a custom one and the name's automation policy uses
-// [Manager]. It reports whether that is the case.
+// takeOver evicts the managed certificate for name, and returns true, if a custom certificate should be served instead.
+// That requires a domain with such a certificate, and an automation policy that uses [Manager].
 func (c *Config) takeOver(name string) bool {
 	if c.keeper.Certificate(name) == nil || c.serves(name) {
 		return false

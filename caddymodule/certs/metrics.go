@@ -53,7 +53,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	for name, record := range k.log.All() {
 		domain, err := k.Allow(name)
 		if err != nil {
-			continue // it is no longer ours
+			continue // no domain allows the name any more
 		}
 		if record.Leaf != nil {
 			if issued[domain] == nil {
@@ -98,7 +98,7 @@ func (k *Keeper) settleAll() {
 	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
 	for name, record := range k.log.All() {
-		if record.Leaf != nil { // maybe it was renewed
+		if record.Leaf != nil { // the certificate may have been renewed
 			k.log.Served(name, obtained(name))
 		}
 		if !record.Failed.IsZero() && ctx.Err() == nil {

@@ -89,8 +89,8 @@ func (e *waitError) Error() string {
 	return fmt.Sprintf("no retry before %s: %s", e.Next.UTC().Format(time.RFC3339), e.Problem)
 }
 
-// allow returns nil if a certificate for name may be obtained or loaded from storage. One that is not in storage
-// counts as new, and is subject to backoff after a failure.
+// allow returns nil if a certificate for name may be obtained or loaded from storage. A certificate that is not in
+// storage counts as a new order, and is subject to backoff after a failure.
 func (k *Keeper) allow(ctx context.Context, storage certmagic.Storage, name string) error {
 	domain, err := k.Allow(name)
 	if err != nil {

@@ -53,8 +53,8 @@ func (k *Keeper) prefetch(ctx context.Context) {
 // domain changes.
 type try struct {
 	config  *Config
-	version uint64    // of the domain
-	until   time.Time // zero if done
+	version uint64    // the domain's version at the time of the attempt
+	until   time.Time // when to retry; zero if no retry is needed
 }
 
 // due returns the names to prefetch now, and the time until the next one is due.

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// tellRetryAfter makes all ACME issuers of app include Retry-After in the text of their problems. Caddy passes on
-// only that text, and not every CA repeats the header in it. It must be called before the app starts.
+// tellRetryAfter makes the ACME issuers of app copy the Retry-After header into their error messages. Caddy passes on
+// only the message, and not every CA states the retry time there. Call it before the app starts.
 func tellRetryAfter(app *caddytls.TLS) {
 	if app == nil || app.Automation == nil {
 		return
@@ -66,7 +66,7 @@ func (t retryAfter) RoundTrip(r *http.Request) (*http.Response, error) {
 // readRetryAfter parses a Retry-After value, in seconds or as a date. It returns zero for an invalid value.
 func readRetryAfter(text string, now time.Time) time.Time {
 	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
-		return now.Add(time.Duration(seconds) * time.Second) //nolint:gosec // it has 31 bits
+		return now.Add(time.Duration(seconds) * time.Second) //nolint:gosec // seconds fits in 31 bits
 	}
 	at, err := http.ParseTime(text)
 	if err != nil {

@@ -148,7 +148,7 @@ func (c *Config) nameStatus(ctx context.Context, name string, d domaintls.Domain
 		leaf = record.Leaf // the issuer may use its own storage
 	}
 	if leaf == nil && err == nil {
-		if refused, waits := k.waits(name, by, time.Now()); waits { // possibly for a wider scope
+		if refused, waits := k.waits(name, by, time.Now()); waits { // the backoff may be for a wider scope than this name
 			record = refused
 		}
 	}
@@ -211,8 +211,8 @@ func (c *Config) holder(lock string) string {
 // maxListedNames bounds the names that are listed for one certificate.
 const maxListedNames = 10
 
-// Expiring yields the certificates of the selected namespaces that have expired or expire soon: custom ones, and the
-// issued ones that this node has served and should have renewed by now.
+// Expiring yields the certificates in the selected namespaces that have expired or expire soon. It covers all custom
+// certificates. An issued certificate is included only if this node has served it and its renewal is overdue.
 func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic.Certificate] {
 	return func(yield func(traffic.Certificate) bool) {
 		now := time.Now()
@@ -239,7 +239,8 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 	}
 }
 
-// overdue reports whether half of the time for renewing a certificate has passed, which is the last third of its life.
+// overdue reports whether a certificate is more than halfway through its renewal window. The window is the last third
+// of the certificate's lifetime.
 func overdue(cert *x509.Certificate, now time.Time) bool {
 	return cert.NotAfter.Sub(now) < cert.NotAfter.Sub(cert.NotBefore)/6
 }

@@ -24,7 +24,7 @@ const expiringEvent = "dgate.certificate_expiring"
 
 // watch warns about expiring custom certificates and drops old failures.
 func (k *Keeper) watch(ctx context.Context) {
-	warned := map[resource.Key]time.Time{} // when
+	warned := map[resource.Key]time.Time{} // time of the last warning about each domain
 	tick := time.NewTimer(watchPause)
 	defer tick.Stop()
 	var swept time.Time

@@ -46,7 +46,7 @@ only warnings. -o json lists them with their locations.`,
 			if names = append(names, args...); len(names) == 0 {
 				return errors.New("no files; specify them with -f <file>")
 			}
-			namespace, _ := cmd.Flags().GetString("namespace") // every command has it
+			namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
 			if err := loadEnv(cmd, envfiles); err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ only warnings. -o json lists them with their locations.`,
 	cmd.Flags().StringSliceVar(&env, "env", nil, "environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated")
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().Bool("follow", false, "")
-	_ = cmd.Flags().MarkHidden("follow") // --file uses its shorthand here
+	_ = cmd.Flags().MarkHidden("follow") // shadows the global --follow, so that -f can mean --file
 	return cmd
 }
 
@@ -82,9 +82,11 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 	return err
 }
 
-// report prints the findings about a number of resources, and returns the exit code as an error.
+// report prints the findings, or the number of valid resources if there are no findings. The returned error carries the
+// exit code.
 func report(cmd *cobra.Command, all []finding, resources int) error {
-	if format, _ := cmd.Flags().GetString("output"); cmd.Flags().Changed("output") { // every command has it
+	// A global flag, so GetString cannot fail.
+	if format, _ := cmd.Flags().GetString("output"); cmd.Flags().Changed("output") {
 		if format != "json" {
 			return fmt.Errorf("check prints text, or json with -o json, and not %s", format)
 		}
@@ -112,7 +114,7 @@ func report(cmd *cobra.Command, all []finding, resources int) error {
 // try reads the files and validates their resources.
 func try(cmd *cobra.Command, names, env []string, namespace string) (files manifest.Files, warnings []string, err error) {
 	reader := manifest.Reader{
-		Env:    os.LookupEnv, //nolint:forbidigo // secrets may refer to it
+		Env:    os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
 		Listed: env, Namespace: namespace, Stdin: cmd.InOrStdin(), WithoutSecrets: true, MaxSize: manifest.MaxExport,
 	}
 	if files, err = reader.Read(names); err != nil {
@@ -129,7 +131,7 @@ func try(cmd *cobra.Command, names, env []string, namespace string) (files manif
 	return files, warnings, err
 }
 
-// withNamespace adds the namespace that -n names if resources need it and the files do not list it.
+// withNamespace adds the namespace given with -n, if some resource refers to it but no file defines it.
 func withNamespace(resources manifest.Resources, name string) manifest.Resources {
 	namespace := &resource.Namespace{Name: name}
 	needs := func(r manifest.Resource) bool {

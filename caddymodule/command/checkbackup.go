@@ -21,7 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// sniffSize is enough to recognize a backup, also an encrypted one.
+// sniffSize is the number of bytes needed to recognize a plain or encrypted backup.
 const sniffSize = 32
 
 // isBackup reports whether a file begins like a backup. It consumes no input.
@@ -29,11 +29,11 @@ func isBackup(name string, stdin *bufio.Reader) (bool, error) {
 	in := stdin
 	if name != manifest.Stdin {
 		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-			return false, nil // it is a pattern, a directory or a pipe
+			return false, nil // name is a pattern, a directory or a pipe
 		}
 		f, err := os.Open(name)
 		if err != nil {
-			return false, nil // the reader of resource files reports it
+			return false, nil // the manifest reader will report the error
 		}
 		defer f.Close()
 		in = bufio.NewReader(f)
@@ -71,8 +71,8 @@ func checkBackup(cmd *cobra.Command, name string, env []string) error {
 	return report(cmd, all, len(objs))
 }
 
-// readBackup returns the resources of a backup in dependency order, without documents and secret values, and a lower
-// bound of the feature level of the release that wrote it.
+// readBackup returns the resources of a backup in dependency order, without documents and secret values. The release
+// that wrote the backup had at least the returned feature level.
 func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	byKind := map[string][]resource.Object{}
 	header, err := state.ScanBackup(in, func(kind string) bool { return !state.Internal(kind) }, func(rec state.Record) error {
@@ -101,14 +101,15 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelTokens)), err
 }
 
-// tryStored validates resources in batches. A batch with errors is stored all the same, as it is on an upgraded node, so
-// that it hides no later finding.
+// tryStored validates resources in batches. It stores a batch even if the batch has errors, just as an upgraded node
+// keeps its resources, so that later batches can still be checked.
 func tryStored(ctx context.Context, objs []resource.Object, env []string) (all []finding, err error) {
 	batches, err := cli.Batches(objs)
 	if err != nil {
 		return nil, err
 	}
-	options := offline.Options{Directives: []string{"*"}} // the server that stored them has allowed them
+	// Allow all directives, since the original server accepted these resources.
+	options := offline.Options{Directives: []string{"*"}}
 	options.Settings.Gateway.Env = env
 	g, err := offline.New(ctx, options)
 	if err != nil {
@@ -123,7 +124,8 @@ func tryStored(ctx context.Context, objs []resource.Object, env []string) (all [
 				return all, err
 			}
 			changes[i] = change.Change{Object: obj, Kept: true}
-			listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()} // equal errors in one place would be merged
+			// Give each resource its own place, or equal errors would be merged.
+			listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()}
 		}
 		plan, rejected := g.Writer().Plan(ctx, changes...)
 		if rejected != nil {

@@ -47,7 +47,7 @@ func loadEnv(cmd *cobra.Command, files []string) error {
 	return err
 }
 
-// variablesOf is like [loadEnv], and returns the values that the variables in the files have afterwards.
+// variablesOf is like [loadEnv], but also returns the resulting value of each variable that the files name.
 func variablesOf(cmd *cobra.Command, files []string) (map[string]string, error) {
 	values := map[string]string{}
 	warnings, err := envfile.Load(files, func(name, value string) error {
@@ -67,6 +67,6 @@ func styleOf(out io.Writer) codeframe.Style {
 	if !ok || !term.IsTerminal(int(file.Fd())) {
 		return codeframe.Style{}
 	}
-	width, _, _ := term.GetSize(int(file.Fd()))                                                             // 0 if it is not known
+	width, _, _ := term.GetSize(int(file.Fd()))                                                             // width is 0 if unknown
 	return codeframe.Style{Width: width, Color: os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"} //nolint:forbidigo // standard terminal variables
 }

@@ -67,7 +67,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 			}
 			admin, given := devAdmin, cmd.Flags().Changed("admin")
 			if given {
-				admin, _ = cmd.Flags().GetString("admin") // every command has it
+				admin, _ = cmd.Flags().GetString("admin") // a global flag, so this cannot fail
 				admin = strings.TrimPrefix(admin, "http://")
 			}
 			if d.admin, err = address(admin, given); err != nil {
@@ -82,8 +82,8 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 	return cmd
 }
 
-// address returns a free listen address: addr or, unless the user specified it, the same host with one of the next
-// ports.
+// address returns addr if it is free to listen on. Otherwise it tries the following ports, unless the user chose addr
+// explicitly.
 func address(addr string, given bool) (string, error) {
 	host, text, err := net.SplitHostPort(addr)
 	port, portErr := strconv.Atoi(text)
@@ -122,8 +122,8 @@ func (d *dev) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	caddy.RegisterModule(logWriter{d.screen}) // registered here so that only dev has it
-	caddy.BufferedLog()                       // buffer earlier entries until that log is open
+	caddy.RegisterModule(logWriter{d.screen}) // registered here, so that the module exists only in the dev command
+	caddy.BufferedLog()                       // buffer log entries until the configured log is open
 	if err := caddy.Load(config, true); err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (d *dev) run(ctx context.Context) error {
 	d.apply(ctx)
 	w := watch.Start(devPause, seen, d.stamps, d.apply)
 	<-ctx.Done()
-	d.screen.print("") // the terminal has written ^C
+	d.screen.print("") // start a new line after the terminal's ^C
 	w.Stop()
 	return caddy.Stop()
 }
@@ -167,5 +167,6 @@ func (d *dev) config() ([]byte, error) {
 	})
 }
 
-// stamps covers all files in the folder, and imported files, which may be outside it.
+// stamps returns the change stamps of all files in the folder and of all imported files, which may be outside the
+// folder.
 func (d *dev) stamps() []watch.Stamp { return append(watch.Below(d.dir), d.imported.Stamps()...) }

@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
 )
 
-// store is what dev needs of the dgate app, which is in a package that imports this one.
+// store is the part of the dgate app that dev needs. Importing the app's package would be an import cycle.
 type store interface {
 	State(ctx context.Context) (*state.DB, error)
 	Writer() *change.Writer
@@ -59,7 +59,7 @@ func (d *dev) apply(ctx context.Context) {
 
 // store atomically applies the differences between the files and the store.
 func (d *dev) store(ctx context.Context) (files manifest.Files, results change.Results, changes []change.Change, err error) {
-	reader := manifest.Reader{Env: os.LookupEnv, Listed: d.env, Watch: d.imported.Add} //nolint:forbidigo // secrets may refer to it
+	reader := manifest.Reader{Env: os.LookupEnv, Listed: d.env, Watch: d.imported.Add} //nolint:forbidigo // secrets may refer to environment variables
 	if files, err = reader.Read([]string{d.dir}); err != nil {
 		return files, results, nil, err
 	}
@@ -78,8 +78,8 @@ func (d *dev) store(ctx context.Context) (files manifest.Files, results change.R
 	return files, results, changes, files.Resources.Locate(err)
 }
 
-// changesTo returns the changes after which only these resources determine routing. Data that modules write, and the
-// resources it belongs to, are kept.
+// changesTo returns the changes that store the given resources and remove everything else that affects routing. Data
+// written by modules is kept, along with the collections and namespaces that hold it.
 func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Change, err error) {
 	listed := map[resource.Key]bool{}
 	for _, r := range resources {

@@ -21,7 +21,7 @@ type screen struct {
 
 	mu        sync.Mutex
 	resources manifest.Resources // for locating errors
-	failure   string             // what was shown last, if it was an error
+	failure   string             // the previous log entry if it was an error, or ""
 }
 
 func newScreen(out io.Writer) *screen { return &screen{out: out, style: styleOf(out)} }
@@ -92,7 +92,7 @@ func (w logWriter) Write(line []byte) (int, error) {
 func (s *screen) entry(e entry) {
 	module, ofModule := strings.CutPrefix(e.Logger, "dgate.module.")
 	text := e.Msg
-	if e.Error != "" && e.Logger == "http.handlers.dgate" && e.Status != 0 { // the cause of a response, as Caddy logs it
+	if e.Error != "" && e.Logger == "http.handlers.dgate" && e.Status != 0 { // the gateway has logged why a request failed
 		text = e.Error
 	} else if e.Error != "" {
 		text += ": " + e.Error

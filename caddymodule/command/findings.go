@@ -76,10 +76,11 @@ func (f finding) listed() string {
 
 var findingColors = map[string]string{"error": codeframe.Red, "warning": codeframe.Yellow}
 
-// maxExcerpts is how many findings are shown with their lines. Each reads its file, which can be large.
+// maxExcerpts limits how many findings get a source excerpt. Each excerpt reads a whole file, which can be large.
 const maxExcerpts = 50
 
-// writeFindings shows all findings, and the lines of the last ones, since errors come after warnings.
+// writeFindings prints all findings. Only the last maxExcerpts get a source excerpt, which favors errors because they
+// follow the warnings.
 func writeFindings(out io.Writer, style codeframe.Style, all []finding) {
 	for i, f := range all {
 		if i < len(all)-maxExcerpts {
@@ -114,9 +115,10 @@ func (f finding) write(out io.Writer, style codeframe.Style) {
 // mayHoldSecrets reports whether a resource file lists a kind that has secret fields. It does not parse the file, which
 // may be invalid.
 func mayHoldSecrets(file []byte) bool {
-	file = bytes.ReplaceAll(file, []byte{0}, nil) // of UTF-16 and UTF-32
+	file = bytes.ReplaceAll(file, []byte{0}, nil) // drop the zero bytes of UTF-16 and UTF-32
 	return slices.ContainsFunc(resource.All, func(k *resource.Kind) bool {
-		// A name of the kind before a list or an object. Before a string, it is an option such as `secret: name`.
+		// Match the kind's name as a key whose value is a list or an object. A key with a string value, such as
+		// `secret: name`, is only an option.
 		list := `(?i)\b(` + strings.Join(append([]string{k.Name, k.Plural}, k.Aliases...), "|") + `)["']?\s*:[ \t]*[\r\n\[{#&*!-]`
 		return slices.ContainsFunc(k.Fields, func(f resource.Field) bool { return f.Secret }) && regexp.MustCompile(list).Match(file)
 	})

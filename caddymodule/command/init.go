@@ -22,7 +22,8 @@ var template embed.FS
 
 const declarations = "dgate.d.ts"
 
-// ignored is the .gitignore of a project: the data of dev, which includes keys, packages, and secrets.
+// ignored is the .gitignore of a new project. It lists the dev server's data (which includes keys), npm packages and
+// the .env file.
 const ignored = hidden + "/\nnode_modules/\n.env\n"
 
 // initCommand creates a working project.

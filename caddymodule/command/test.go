@@ -18,10 +18,10 @@ import (
 
 // Exit codes of the test command.
 const (
-	exitFailed = 1 // a test
-	exitMisuse = 2 // there was nothing to test, or a wrong option
+	exitFailed = 1 // a test failed
+	exitMisuse = 2 // no tests were found, or an option is invalid
 
-	exitInterrupted = 130 // by Ctrl+C
+	exitInterrupted = 130 // the user pressed Ctrl+C
 )
 
 func testCommand() *cobra.Command {

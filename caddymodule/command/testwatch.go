@@ -18,8 +18,8 @@ import (
 // testPause is the interval at which files are polled. A changed file is read after the second poll.
 const testPause = 30 * time.Millisecond
 
-// again reruns tests whenever files change: only the changed files if they are all test files, and otherwise all
-// tests.
+// again runs the tests, and reruns them whenever files change. If only test files have changed, it reruns only those
+// files.
 func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 	folders := foldersOf(paths)
 	seen := watch.Below(folders...)

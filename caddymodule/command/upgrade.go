@@ -13,18 +13,18 @@ import (
 
 // behaviorChange is an entry of the changelog's Upgrading sections that concerns particular routes.
 type behaviorChange struct {
-	level   int // the feature level that came with it
+	level   int // the feature level of the release that made the change
 	effect  string
 	affects func(storedRoute) bool
 }
 
-// storedRoute is a route with all that applies to its requests.
+// storedRoute is a route together with its service and all steps that run for its requests.
 type storedRoute struct {
 	*resource.Route
-	service *resource.Service // or nil
-	steps   []storedStep      // of its namespace, its service and itself
-	// besideUnchecked is true if another route of its namespace has a parameter or wildcard, and lacks a step of
-	// this one that can reject requests.
+	service *resource.Service // nil if the route has no service
+	steps   []storedStep      // the namespace's steps, then the service's, then the route's
+	// besideUnchecked is true if this route has a step that can reject requests, and another route in the namespace
+	// lacks that step. Only other routes with a path parameter or wildcard count.
 	besideUnchecked bool
 }
 
@@ -94,7 +94,8 @@ func (r storedRoute) hasOption(policy, name string) bool {
 	})
 }
 
-// upgradeWarnings names the routes whose requests a release of the given feature level may have handled differently.
+// upgradeWarnings returns a warning for each behavior change since the given feature level, listing the routes that it
+// may affect.
 func upgradeWarnings(objs []resource.Object, level int) (warnings []string) {
 	routes := storedRoutes(objs)
 	for _, change := range behaviorChanges {
@@ -111,7 +112,7 @@ func upgradeWarnings(objs []resource.Object, level int) (warnings []string) {
 	return warnings
 }
 
-// storedRoutes returns the routes among resources that are in dependency order.
+// storedRoutes returns the routes in objs, which must be in dependency order.
 func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	steps, services := map[resource.Key][]storedStep{}, map[resource.Key]*resource.Service{}
 	for _, obj := range objs {

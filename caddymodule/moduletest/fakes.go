@@ -28,18 +28,18 @@ import (
 // fakes serves a gateway's outgoing requests with functions that the test provides.
 type fakes struct {
 	vm     *js.VM
-	inbox  *inbox       // of the VM, whose values other goroutines must not read
-	byName *goja.Object // by service or host
+	inbox  *inbox       // runs functions on vm, which other goroutines must not access
+	byName *goja.Object // the test's fake functions, by service name or host
 	failed []failure    // accessed only on the VM's event loop
 
 	mu       sync.Mutex
-	services map[string][]string // by address
+	services map[string][]string // service names, by upstream address
 }
 
 // failure records why a fake upstream did not respond.
 type failure struct {
 	error goja.Value
-	own   bool // thrown by the test
+	own   bool // true if the test's own function threw the error
 	text  string
 }
 
@@ -56,7 +56,8 @@ func (f *fakes) failure() goja.Value {
 	return obj
 }
 
-// late returns the first failure that no test request waited for, such as one in ctx.waitUntil, and clears the list.
+// late returns the first failure that happened after its request had ended, as in ctx.waitUntil. It clears the list of
+// failures.
 func (f *fakes) late() error {
 	if len(f.failed) == 0 {
 		return nil
@@ -187,7 +188,8 @@ func (f *fakes) call(r *http.Request, content []byte, done func(answered)) {
 				vm.ThrowType("the fake for %s must return a Response, got %s", u, native.TypeName(call.Argument(0)))
 			case a.Scripted():
 				body := newPipe()
-				head := &fetch.Answer{Status: a.Status, Header: a.Header.Clone()} // Pump may change a
+				// Copy the status and headers, because Pump may modify the original.
+				head := &fetch.Answer{Status: a.Status, Header: a.Header.Clone()}
 				done(answered{Answer: head, body: body})
 				return body.fill(vm, a)
 			case a.Body == nil:

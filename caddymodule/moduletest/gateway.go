@@ -34,15 +34,15 @@ var script = native.NewScript("gateway", source, nil) //nolint:gochecknoglobals 
 type gateway struct {
 	log   *zap.Logger
 	env   map[string]string
-	call  uint64 // of the test that created it; 0 at the file's top level
+	call  uint64 // the VM call of the test that created the gateway; 0 at the top level
 	fakes *fakes
-	back  *offline.Network // what the gateway connects to
-	front *offline.Network // where the test connects to the gateway
+	back  *offline.Network // carries the gateway's requests to the fake upstreams
+	front *offline.Network // carries the test's requests to the gateway
 	first resources
 
 	mu   sync.Mutex
 	real *offline.Gateway
-	err  error // why real is nil
+	err  error // set if the gateway failed to open or was closed
 }
 
 // newGateway implements gateway(resources, options).
@@ -100,7 +100,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}))
 }
 
-// async returns a promise that opens the gateway and then does work, which has no result.
+// async opens the gateway and calls work in the background. It returns a promise that resolves to undefined.
 func (g *gateway) async(vm *js.VM, work func(context.Context, *offline.Gateway) error) goja.Value {
 	return js.Async(vm, func(ctx context.Context) (struct{}, error) {
 		real, err := g.open(ctx)

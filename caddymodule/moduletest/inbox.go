@@ -10,11 +10,11 @@ import (
 // inbox lets other goroutines run functions on the loop of a VM, as long as a test runs there.
 type inbox struct {
 	vm   *js.VM
-	call uint64 // of the current test
+	call uint64 // the VM call of the current test
 
 	mu      sync.Mutex
-	ctx     context.Context //nolint:containedctx // of the test
-	wake    func(func())    // runs its argument on the loop; nil once it was called
+	ctx     context.Context //nolint:containedctx // the current test's context
+	wake    func(func())    // runs its argument on the event loop; set to nil after one use
 	waiting []func()
 }
 
@@ -50,7 +50,7 @@ func (b *inbox) post(fn func()) context.Context {
 	return b.ctx
 }
 
-// deliver runs what was posted.
+// deliver runs the posted functions, on the event loop.
 func (b *inbox) deliver() {
 	b.mu.Lock()
 	fns := b.waiting

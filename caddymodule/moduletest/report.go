@@ -125,7 +125,7 @@ func (r *Report) frame(file string, line, column int) {
 	if style.Width > 0 {
 		style.Width = max(style.Width-len(indent), 1)
 	}
-	if data, err := os.ReadFile(file); err == nil { // else there is nothing to show
+	if data, err := os.ReadFile(file); err == nil { // an unreadable file gets no excerpt
 		style.Write(&b, data, line, column)
 	}
 	for text := range strings.Lines(b.String()) {
@@ -154,7 +154,7 @@ var ErrNone = errors.New("no tests were found")
 
 // Line is console output from a module or test, or the reason why the gateway failed a request.
 type Line struct {
-	Source string // the module, if it is from one
+	Source string // the name of the module that logged the line, if any
 	Text   string
 	Reason bool // a gateway error, not console output
 }

@@ -20,7 +20,7 @@ import (
 type resources struct {
 	file   *file
 	files  []string
-	inline [][]byte // JSON
+	inline [][]byte // each inline object, as JSON
 	env    map[string]string
 }
 
@@ -101,7 +101,7 @@ func (r resources) load() (all manifest.Resources, err error) {
 	for _, data := range r.inline {
 		found, err := read(manifest.Reader{Stdin: bytes.NewReader(data), StdinFile: r.file.path}, manifest.Stdin)
 		for i := range found {
-			found[i].Place = r.file.path // the objects have no lines
+			found[i].Place = r.file.path // inline objects have no line numbers
 		}
 		for _, mistake := range manifest.Mistakes(err) {
 			if at, ok := errors.AsType[*manifest.Error](mistake); ok {

@@ -33,7 +33,7 @@ type Runner struct {
 type Result struct {
 	Name    string
 	Skipped bool
-	Err     error // why it has failed
+	Err     error // why the test failed, or nil
 	Lines   []Line
 	Took    time.Duration
 }
@@ -42,7 +42,7 @@ type Result struct {
 type File struct {
 	Path  string
 	Tests []Result
-	Err   error // why it could not be loaded
+	Err   error // why the file could not be loaded, or nil
 	Lines []Line
 	Took  time.Duration
 }
@@ -86,7 +86,8 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 // isTest matches the names of files with tests.
 var isTest = regexp.MustCompile(`(?i)\.test\.([cm]?[jt]s|[jt]sx)$`)
 
-// Find lists the test files under the given folders. Paths of files are included whatever their names.
+// Find lists the test files under the given folders. A path that names a file is always included, even if it is not
+// named like a test.
 func Find(paths []string) (files []string, err error) {
 	for _, path := range paths {
 		err := filepath.WalkDir(path, func(name string, d fs.DirEntry, err error) error {

@@ -13,7 +13,8 @@ import (
 
 type backupSource struct{ *raftstorage.Node }
 
-// Ready implements [backup.Source]. A node that gets no more changes would report fresh backups of old data.
+// Ready implements [backup.Source]. It fails on a node that no longer receives changes, whose backups would look recent
+// but hold stale data.
 func (s backupSource) Ready(ctx context.Context) error {
 	if _, err := s.CaughtUp(ctx); err != nil {
 		return err

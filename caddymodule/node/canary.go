@@ -18,20 +18,20 @@ import (
 // abortedEvent is emitted on the node that has ended a canary because of its errors.
 const abortedEvent = "dgate.candidate_aborted"
 
-// canaryPilot decides about one running canary. Every node can stop it; only the leader advances it.
+// canaryPilot advances or aborts one running canary. Any node can abort a canary, but only the leader advances it.
 type canaryPilot struct {
 	node    *Node
-	lastErr string // logged once
+	lastErr string // the last logged error, to suppress repeats
 }
 
-// steer takes the step that the counts of all nodes call for, if any.
+// steer aborts or advances the canary if the request counts of all nodes justify it.
 func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	n, rec := p.node, t.Record
 	report := n.sumCounts(t)
 	decision := t.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
 	switch reason := cmp.Or(report.Stopped, decision.Abort); {
 	case reason != "":
-		t.Tally.Stop(reason) // first, because storing the abort needs a leader
+		t.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
 		t.Overlay.End()
 		p.abort(ctx, rec, reason, false)
 	case t.Outdated:
@@ -48,7 +48,7 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	}
 }
 
-// trafficBefore returns the requests of the busiest routes in the 15 minutes before a canary began.
+// trafficBefore returns the request counts of the busiest routes for the 15 minutes before a canary began.
 func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Group {
 	ctx, cancel := context.WithTimeout(ctx, countsPause)
 	defer cancel()
@@ -86,7 +86,7 @@ func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason s
 	}
 }
 
-// failed logs an error, unless it is nil or the previous one.
+// failed logs err, unless it is nil or repeats the last logged error.
 func (p *canaryPilot) failed(message string, err error, fields ...zap.Field) {
 	if err != nil && err.Error() != p.lastErr {
 		p.lastErr = err.Error()
@@ -94,12 +94,12 @@ func (p *canaryPilot) failed(message string, err error, fields ...zap.Field) {
 	}
 }
 
-// ended counts the end of the canary. t is nil if it was removed.
+// ended records the canary's outcome in the metrics. t is nil if the canary has been removed from the routing table.
 func (p *canaryPilot) ended(rec *candidate.Record, t *gateway.Candidate) {
 	outcome := candidate.Aborted
 	if t == nil {
 		end, err := change.CanaryEnd(p.node.Store.DB(), rec.ID)
-		if end == nil || err != nil { // during an upgrade, the history has no canaries
+		if end == nil || err != nil { // the history does not record canaries during a rolling upgrade
 			return
 		}
 		outcome = end.Canary.Action

@@ -15,11 +15,11 @@ import (
 // candidateSubject is the subject under which nodes exchange their counts for a candidate.
 const candidateSubject = "candidate"
 
-// countsPause is the interval between these messages.
+// countsPause is the interval at which a node sends its counts for a candidate.
 const countsPause = time.Second
 
 type nodeCounts struct {
-	Candidate string           `json:"candidate"` // its ID
+	Candidate string           `json:"candidate"` // the candidate's ID
 	Final     bool             `json:"final"`     // the counts will not change
 	Counts    candidate.Counts `json:"counts"`
 
@@ -49,7 +49,8 @@ func (n *peerCounts) hear(from string, message []byte) error {
 	return nil
 }
 
-// prune forgets the counts of candidates that are gone. Recent ones may be of a candidate that the table lacks so far.
+// prune drops the counts of candidates that are not in the routing table. It keeps recently received counts, because
+// their candidate may not have reached this node yet.
 func (n *peerCounts) prune(table *gateway.Table) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -110,7 +111,8 @@ func (n *Node) sumCounts(t *gateway.Candidate) *candidate.Report {
 	return r
 }
 
-// followCandidates follows each candidate on a goroutine of its own, so that none waits for another's writes.
+// followCandidates runs followCandidate for each candidate. Each gets its own goroutine, so that a slow write for one
+// does not delay the others.
 func (n *Node) followCandidates(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()

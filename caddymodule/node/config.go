@@ -32,7 +32,7 @@ type Settings struct {
 	// LookupEnv reads the environment for scripts. Default: [os.LookupEnv].
 	LookupEnv func(name string) (value string, ok bool)
 	Gateway   gateway.Options
-	// Files is [change.Writer.Files].
+	// Files reads the node's resource files; see [change.Writer.Files].
 	Files func() (node string, listed []change.Listed, err error)
 	// Purge applies a cache purge from another node. A nil argument purges all responses.
 	Purge func(what []byte)
@@ -50,7 +50,7 @@ type Settings struct {
 type Config struct {
 	// Settings must be set before the configuration is applied.
 	Settings
-	// Certs exposes the certificate settings of its sites.
+	// Certs exposes the certificate settings of the configuration's sites.
 	Certs *certs.Config
 
 	node   *Node
@@ -84,18 +84,20 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 	if event.Name() == "started" {
 		c.began.Store(true)
-		c.node.Backups.Configure(c.Backup) // not before: a configuration that fails must not delete backups
+		// Wait until now, because a configuration that fails to start must not delete backups.
+		c.node.Backups.Configure(c.Backup)
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
 		go c.node.Limiter.SaveOften(c.node.followed)
-		time.AfterFunc(c.goodbyeDelay(), c.node.goodbye) // meanwhile Caddy drains its requests, which may take indefinitely
+		// Do not wait for Caddy to drain its requests, which may take indefinitely.
+		time.AfterFunc(c.goodbyeDelay(), c.node.goodbye)
 	}
 	return nil
 }
 
-// Prepare applies the settings needed to open the store, unless a configuration has already started, because a module
-// may open the store during provisioning. If the store is open, it adds the configuration's keys instead: a module
-// being provisioned may read certificates that only those keys decrypt.
+// Prepare makes the store usable by modules that are provisioned before c starts. If the store is open, it adds c's
+// encryption keys, since a module may read certificates that only those keys decrypt. Otherwise it applies the settings
+// needed to open the store, unless a configuration has already started.
 func (n *Node) Prepare(c *Config) error {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
@@ -122,7 +124,7 @@ func (n *Node) Configure(c *Config) error {
 	return nil
 }
 
-// Running reports whether a configuration has started, so that another one is a reload.
+// Running reports whether a configuration has started. If so, loading another configuration is a reload.
 func (n *Node) Running() bool { return n.config() != nil }
 
 // config returns the newest active configuration whose apps have all started, or nil. The node's background work uses
@@ -136,8 +138,8 @@ func (n *Node) config() *Config {
 	return nil
 }
 
-// Unconfigure removes a configuration that has ended. If it was the newest, it failed to start, and the previous one
-// is restored.
+// Unconfigure removes a configuration that has ended. If c is the newest of several, it must have failed to start, so
+// the previous configuration is restored.
 func (n *Node) Unconfigure(c *Config) {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
@@ -164,7 +166,7 @@ func (n *Node) Use(s *Settings) error {
 		return err
 	}
 	n.settings.Store(s)
-	n.serving.Store(false) // a new join list may change it; the next request checks
+	n.serving.Store(false) // a new join list may affect CheckServing, so make the next request check again
 	n.configureFetch()
 	n.Gateway.Configure(s.Gateway)
 	n.Certs.Configure(s.Certificates)

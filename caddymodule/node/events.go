@@ -34,8 +34,8 @@ func eventData(key resource.Key, index uint64, deleted bool) map[string]any {
 	}
 }
 
-// announceAll emits events for the changes on sub until the node is closed. It reads the change feed at the pace of
-// the handlers and blocks nothing else; handlers that fall further behind than the feed retains miss events.
+// announceAll emits an event for each change on sub until the node is closed. Slow event handlers block only this
+// goroutine. If they fall so far behind that the feed drops changes, they miss those events.
 func (n *Node) announceAll(ctx context.Context, sub *state.Subscription) {
 	defer close(n.announced)
 	for {

@@ -34,22 +34,23 @@ func (n *Node) goodbye() {
 	})
 }
 
-// goodbyeDelay is how long goodbye waits after an exit has begun, unless the node is closed before. A node that has
-// left its cluster cannot write, so it stays during shutdown_delay, and a little longer for the last requests.
+// goodbyeDelay returns how long to delay goodbye once Caddy begins to exit. A node cannot write after leaving its
+// cluster, so it remains a member during shutdown_delay and a little longer for the last requests. Closing the node
+// ends the delay early.
 func (c *Config) goodbyeDelay() time.Duration {
 	if c.Cluster == nil || !c.Cluster.LeaveOnExit {
 		return 0
 	}
-	app, _ := c.ctx.AppIfConfigured("http") // without one, there is no delay
+	app, _ := c.ctx.AppIfConfigured("http") // without an HTTP app, there is no delay
 	if server, ok := app.(*caddyhttp.App); ok && server.ShutdownDelay > 0 {
 		return time.Duration(server.ShutdownDelay) + exitTimeout
 	}
 	return 0
 }
 
-// closeAtExit defers closing the node to the very end if the process is exiting, and reports whether it is. Caddy
-// releases CertMagic's locks only after all configurations have stopped, and other nodes should not have to wait for
-// those locks.
+// closeAtExit reports whether the process is exiting, and if so schedules the node to be closed last. Caddy releases
+// CertMagic's locks only after all configurations have stopped. The store must still be open then, or other nodes would
+// have to wait for the locks to expire.
 func (n *Node) closeAtExit() bool {
 	if !caddy.Exiting() {
 		return false

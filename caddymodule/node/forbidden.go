@@ -11,7 +11,7 @@ import (
 // forbidden holds the addresses of all admin endpoints that this process has had. None is ever removed, because Caddy
 // closes old endpoints with a delay.
 //
-//nolint:gochecknoglobals // Caddy opens them for the process
+//nolint:gochecknoglobals // admin endpoints belong to the whole process
 var forbidden endpoints
 
 type endpoints struct {

@@ -26,14 +26,14 @@ func (n *Node) serveHealth(ctx context.Context, message []byte) (any, error) {
 
 // ServiceHealth is what one node knows of the upstreams of a service.
 type ServiceHealth struct {
-	// Node is the name of that node.
+	// Node is the name of the reporting node.
 	Node string
 	// Health is valid if Err is nil.
 	Health upstream.Health
 	Err    error
 }
 
-// Health asks all nodes about a service. This node is the first.
+// Health asks all nodes for the health of a service. This node's result comes first.
 func (n *Node) Health(ctx context.Context, namespace, service string) []ServiceHealth {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

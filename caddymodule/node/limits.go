@@ -29,10 +29,12 @@ func (n *Node) startLimits(ctx context.Context) {
 	n.background.Go(func() { n.Limiter.Share(ctx, others{n.Store, limitsSubject}) })
 }
 
-// mixed reports whether some member may count rate limits by their position.
+// mixed reports whether the cluster may have members of an older release, which identifies a rate limit by its position
+// in the list of steps.
 func (n *Node) mixed() bool { return n.Store.DB().UsedLevel() < state.LevelQuotas }
 
-// followUpgrade records the positions of limits until all members are upgraded.
+// followUpgrade keeps the limiter's record of rate limit positions up to date until all members are upgraded; see
+// [Node.mixed].
 func (n *Node) followUpgrade(ctx context.Context) {
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()

@@ -20,11 +20,11 @@ import (
 type metrics struct {
 	node     *Node
 	registry *prometheus.Registry // holds only these metrics
-	descs    descs                // of the fields below, including store
+	descs    descs                // all descriptors in the fields below, including those in store
 	store    storeMetrics
 	canaries canaryMetrics
 	backups  backupMetrics
-	failures *prometheus.CounterVec // of scripts
+	failures *prometheus.CounterVec // counts script failures
 
 	requests, request          *prometheus.Desc
 	policy                     *prometheus.Desc

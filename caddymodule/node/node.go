@@ -72,17 +72,17 @@ type Node struct {
 	// Ready is closed once the first routing table is built.
 	Ready chan struct{}
 
-	serving    atomic.Bool // see CheckServing
+	serving    atomic.Bool // whether the last CheckServing succeeded
 	probes     probes
 	key        Key
 	process    string     // identifies this process in stored records
-	fetchMu    sync.Mutex // held while the rules of Fetch change
+	fetchMu    sync.Mutex // serializes calls to Fetch.Configure
 	metrics    *metrics
 	peerCounts peerCounts
-	settings   atomic.Pointer[Settings] // those of the newest configuration that has started
+	settings   atomic.Pointer[Settings] // the settings of the newest started configuration
 
-	configuring sync.Mutex                // held while they change
-	configs     atomic.Pointer[[]*Config] // that have started and not ended, oldest first
+	configuring sync.Mutex                // serializes changes to settings and configs
+	configs     atomic.Pointer[[]*Config] // the running configurations, oldest first
 
 	mu       sync.Mutex
 	started  bool
@@ -90,11 +90,11 @@ type Node struct {
 	cancel   context.CancelFunc
 	followed chan struct{} // closed when Follow has returned
 
-	endSchedules func() // also waits until the results of the runs are stored
+	endSchedules func() // cancels scheduled runs and waits until their results are stored
 
 	announced  chan struct{}  // closed when announceAll has returned
 	background sync.WaitGroup // goroutines for keys, purges, rate limits, statistics, backups and candidates
-	parting    sync.Once      // of goodbye
+	parting    sync.Once      // makes goodbye run only once
 }
 
 // New returns a node without opening anything.
@@ -137,7 +137,8 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	return n
 }
 
-// newGateway returns a gateway, live or for replays, whose scripts have the node's secrets and variables.
+// newGateway returns a gateway whose scripts can read the node's secrets and environment variables. It is used for both
+// live traffic and replays.
 func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	deps.Secrets = n.Data
 	o.Modules, o.Globals, o.Env = append(host.Modules(deps), test.Refused()), host.Globals(deps), n.env
@@ -167,8 +168,8 @@ func (n *Node) kekSource() keyring.Source {
 	}
 }
 
-// envKey is the context key for the environment variables allowed during provisioning, when scripts are validated
-// before the node is configured.
+// envKey is the context key for the names of the environment variables that scripts may read. It is needed during
+// provisioning, when scripts are validated before the node has its settings.
 type envKey struct{}
 
 // WithEnv exposes the named environment variables to scripts validated under the returned context. It is for
@@ -227,7 +228,7 @@ func (n *Node) Opened(ctx context.Context) (*change.Writer, error) {
 	}
 }
 
-// service finds a service for a script, which may be the first to need the store.
+// service looks up a service for a script, opening the store if necessary.
 func (n *Node) service(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, err error) {
 	if !n.Open() {
 		if _, err := n.Opened(ctx); err != nil {
@@ -237,8 +238,8 @@ func (n *Node) service(ctx context.Context, namespace, name string) (base *url.U
 	return n.Gateway.Service(ctx, namespace, name)
 }
 
-// Start opens the store, unless that has been done, waits until what it holds is served, and
-// unlocks the secrets in it.
+// Start opens the store, waits until the stored resources are being served, and unlocks the secrets. It does nothing if
+// the store is already open.
 func (n *Node) Start(ctx context.Context) error {
 	opened, err := n.serve(ctx)
 	if opened {
@@ -253,7 +254,8 @@ func (n *Node) Unlock(ctx context.Context) {
 	n.unlocked(n.Keys.Unlock(ctx))
 }
 
-// unlocked handles the result of unlocking the data keys, whenever they or the configuration change.
+// unlocked logs the result of unlocking the data keys, and retries unusable certificates. It is called whenever the
+// data keys or the configuration change.
 func (n *Node) unlocked(renewed int, err error) {
 	logger := n.logger()
 	n.Certs.Retry()
@@ -287,7 +289,7 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	}
 	following, cancel := context.WithCancel(context.Background())
 	n.started, n.cancel = true, cancel
-	n.startLimits(following) // before the table follows any change
+	n.startLimits(following) // must run before any change is applied to the routing table
 	n.startStats(following)
 	go n.follow(following, follower)
 	n.background.Go(func() { n.Keys.Watch(following, n.unlocked) })

@@ -35,7 +35,7 @@ func (o others) Tell(ctx context.Context, to string, message []byte) error {
 // NameOf returns the name of a node.
 func (o others) NameOf(id string) string { return o.store.NameOf(id) }
 
-// Ask sends one of them a request, and returns its response.
+// Ask sends a request to another node and returns its response.
 func (o others) Ask(ctx context.Context, id string, request []byte) (response []byte, err error) {
 	err = o.store.Ask(ctx, id, o.subject, request, &response)
 	return response, err

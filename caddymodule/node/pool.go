@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// nodes outlives configurations, so that the app of a new one reuses the node of the old one.
+// nodes is the process-wide pool of nodes. It lets the new configuration reuse the running node after a reload.
 var nodes = caddy.NewUsagePool()
 
 // Key identifies where a node keeps its data.
@@ -25,7 +25,7 @@ type Key struct {
 	Memory bool
 }
 
-// Used reports whether there is a store already, open or not.
+// Used reports whether the data directory already contains a store, open or not.
 func (k Key) Used() bool {
 	_, err := os.Stat(filepath.Join(k.Dir, "raft.db"))
 	return !k.Memory && !errors.Is(err, fs.ErrNotExist)

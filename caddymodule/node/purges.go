@@ -23,14 +23,14 @@ const maxPurges = 64
 
 type purge struct {
 	ID   string `json:"id"`
-	By   string `json:"by"` // the originating process, which has already applied it
+	By   string `json:"by"` // the originating process, which has already applied the purge
 	What []byte `json:"what"`
 }
 
 // Purge broadcasts a purge to the other nodes. It returns once the purge is committed.
 func (n *Node) Purge(ctx context.Context, what []byte) error {
 	if n.settings.Load().Cluster == nil {
-		return nil // there are no others
+		return nil // a standalone node has no peers
 	}
 	for {
 		last, version, err := n.purges()
@@ -52,7 +52,7 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 	}
 }
 
-// purges reads the record; its version is 0 if there is none.
+// purges returns the latest purges and the version of their record, which is 0 if the record does not exist.
 func (n *Node) purges() (last []purge, version uint64, err error) {
 	rec, found, err := n.Store.DB().Get(purgesKey())
 	if found {

@@ -28,7 +28,8 @@ func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	return host.Deps{Fetch: client, Documents: data, Cache: cache.Replayed()}
 }
 
-// dryStore simulates changes. It sees only those made outside a replay, which keeps its own.
+// dryStore simulates changes without storing them. It receives only the writes that scripts make outside a replayed
+// request, because each replay buffers its own writes.
 type dryStore struct{ change.Store }
 
 // Propose implements [change.Store].

@@ -33,7 +33,7 @@ func jobOf(m *resource.Module) schedule.Job {
 // jobName names the job of a module, and its lock.
 func jobName(module resource.Key) string { return scheduledJobs + module.Namespace + "/" + module.Name }
 
-// scheduler runs modules at the times of their schedules, each time on one node of the cluster.
+// scheduler returns the scheduler for modules. Each scheduled run happens on only one node of the cluster.
 func (n *Node) scheduler() *schedule.Keeper {
 	return &schedule.Keeper{
 		Jobs: func() ([]schedule.Job, <-chan struct{}) {
@@ -46,7 +46,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 		},
 		Claimed: func(job, slot string) bool {
 			last, _, err := n.Store.LastRun(job)
-			return err == nil && last >= slot // Once reports the error
+			return err == nil && last >= slot // on error, Once is called next and reports it
 		},
 		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
 			lock, err := n.Store.TryLock(ctx, job)
@@ -87,8 +87,8 @@ func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 	return err
 }
 
-// holding calls run and then releases the lock of its job. It cancels run if the lock is lost, which happens before
-// another node can take it.
+// holding calls run and then releases lock. If the lock is lost, run is canceled before another node can acquire the
+// lock.
 func (n *Node) holding(ctx context.Context, lock *raftstorage.Lock, run func(context.Context)) {
 	defer func() {
 		late, done := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
@@ -160,10 +160,10 @@ func (n *Node) recordRun(ctx context.Context, name, slot string) {
 	}
 }
 
-// lastRun is the last run of a job that a node took.
+// lastRun describes the most recent run of a job on any node.
 type lastRun struct {
-	slot, server string // empty if there was none
-	done, failed bool   // neither while it runs
+	slot, server string // the due time and the node's ID; empty if the job never ran
+	done, failed bool   // both false while the run is in progress
 }
 
 func (n *Node) lastRun(job string) (run lastRun, err error) {

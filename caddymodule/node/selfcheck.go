@@ -20,11 +20,12 @@ const (
 	compareTimeout = 500 * time.Millisecond
 	// rejoinTimeout bounds the wait for the leader or the peers in the startup probe.
 	rejoinTimeout = 2 * time.Second
-	// probeReuse is how long the responses of peers are reused, because anonymous clients can request probes.
+	// probeReuse is how long peer responses are cached. Probes need no token, so they must not each cause requests to
+	// peers.
 	probeReuse = time.Second
 )
 
-// SelfCheck returns what does not work on this node. It makes no network calls.
+// SelfCheck returns this node's faults. It makes no network calls.
 func (n *Node) SelfCheck() adminapi.Faults {
 	if !n.Open() {
 		return nil
@@ -48,7 +49,7 @@ func (n *Node) resourceFaults() (faults adminapi.Faults) {
 			}
 		}
 	}
-	for line := range strings.Lines(n.Keys.Locked()) { // one for each data key
+	for line := range strings.Lines(n.Keys.Locked()) { // one line for each locked data key
 		add(adminapi.CheckSecrets, errors.New(strings.TrimSpace(line)))
 	}
 	add(adminapi.CheckModules, n.Gateway.ModuleErrors()...)
@@ -62,7 +63,7 @@ func (n *Node) resourceFaults() (faults adminapi.Faults) {
 
 // unjoin undoes [errors.Join].
 func unjoin(err error) []error {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // only the outermost
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // only the outermost error is split
 		return joined.Unwrap()
 	}
 	return []error{err}
@@ -76,13 +77,15 @@ type PeerCheck struct {
 	Faults int `json:"faults"`
 	// Applied is the last log entry that the node has applied.
 	Applied uint64 `json:"applied"`
-	// Serving is false if the node takes no traffic for another reason.
+	// Serving is false if the node cannot take traffic regardless of its faults, as while it starts or exits.
 	Serving bool `json:"serving"`
-	// Pool is equal for nodes that can be assumed to share a load balancer. It is empty for an earlier release.
+	// Pool names the group of nodes that are assumed to share a load balancer. It is empty for nodes of an earlier
+	// release.
 	Pool string `json:"pool"`
 }
 
-// pool separates edges from the other nodes, which may be in another region or get no client traffic at all.
+// pool returns this node's [PeerCheck.Pool]. Edges form their own pool, because the other nodes may be in another
+// region or get no client traffic at all.
 func (n *Node) pool() string {
 	if n.Store.Status().Edge {
 		return "edges"
@@ -104,8 +107,8 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	return check, nil
 }
 
-// PeerChecks returns the self-checks of the other members that respond, by ID. An earlier release has none, and counts
-// as healthy, so that an upgrade stops at the first node that it breaks.
+// PeerChecks returns the self-checks of the peers that respond, by node ID. A peer of an earlier release has no
+// self-check and counts as healthy. This makes a rolling upgrade stop at the first node that the new release breaks.
 func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
@@ -130,20 +133,21 @@ func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	return checks
 }
 
-// Comparison tells a node's own faults from those that its peers share.
+// Comparison is the result of comparing this node's faults with those of its peers.
 type Comparison struct {
-	// Faults are those of the self-check that affect clients.
+	// Faults lists this node's faults that affect clients.
 	Faults adminapi.Faults
-	// Own is true if a peer has fewer.
+	// Own is true if some peer has fewer faults, which suggests a problem specific to this node.
 	Own bool
-	// Replaceable is true if at least half of the serving nodes of its pool have fewer, so that they can take the
-	// traffic. It is never true for the node with the fewest.
+	// Replaceable is true if at least half of the serving nodes in this node's pool have fewer faults, and so can take
+	// over its traffic. It is never true for the node with the fewest faults.
 	Replaceable bool
-	// Unknown is true if there are peers, but none to compare with.
+	// Unknown is true if the node has peers, but none of them has responded, is serving and is up to date.
 	Unknown bool
 }
 
-// compare ignores peers that have not applied the entry since: they may lack the faulty resource.
+// compare compares faults with the self-checks of peers. It ignores peers whose applied index is below since, because
+// they may not have the faulty resource yet.
 func compare(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
 	c := Comparison{Faults: faults, Unknown: true}
 	serving, better := 1, 0
@@ -167,8 +171,8 @@ func compare(faults adminapi.Faults, since uint64, pool string, peers map[string
 // probes is the state of [Node.Compare] and [Node.Rejoined].
 type probes struct {
 	mu     sync.Mutex
-	faults int    // at the last comparison
-	since  uint64 // the applied index when that number was first seen
+	faults int    // the number of faults at the last comparison
+	since  uint64 // the applied index when the number of faults last changed
 
 	peers    recent[map[string]PeerCheck]
 	rejoined recent[error]
@@ -189,7 +193,7 @@ func (n *Node) Compare() Comparison {
 	return compare(faults, since, n.pool(), p.peers.get(func() map[string]PeerCheck { return n.PeerChecks(context.Background()) }))
 }
 
-// Rejoined returns a recent result of the store's method of that name.
+// Rejoined calls [raftstorage.Node.Rejoined], and caches the result briefly.
 func (n *Node) Rejoined() error {
 	return n.probes.rejoined.get(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), rejoinTimeout)
@@ -198,7 +202,7 @@ func (n *Node) Rejoined() error {
 	})
 }
 
-// recent keeps a value for probeReuse.
+// recent caches a value for the duration probeReuse.
 type recent[T any] struct {
 	mu    sync.Mutex
 	at    time.Time

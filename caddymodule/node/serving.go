@@ -34,26 +34,26 @@ func (n *Node) CheckServing(ctx context.Context) error {
 	return err
 }
 
-// openedComplete is [Node.Opened] for the documents and secrets of scripts, which may run outside of routes. It fails on
-// a member whose state is incomplete.
+// openedComplete is like [Node.Opened], but fails on a cluster member that has not caught up yet. Access to documents
+// and secrets needs this check, because scripts can also run outside routes.
 func (n *Node) openedComplete(ctx context.Context) (*change.Writer, error) {
 	w, err := n.Opened(ctx)
 	if err != nil || n.Serving() {
 		return w, err
 	}
 	now, cancel := context.WithCancel(ctx)
-	cancel() // the status reads the secrets of all services, and must not wait for each
+	cancel() // check without waiting, because a status request reads the secrets of every service
 	if _, err := n.Store.CaughtUp(now); err != nil && (len(n.Store.Others()) > 0 || n.Store.DB().ClusterID() == "") {
 		return nil, resource.Errorf(resource.NoLeader, "%v", err)
 	}
 	return w, nil
 }
 
-// compileWait is how long a probe waits for the modules that a node has started with.
+// compileWait is how long a probe waits for the stored modules to compile after startup.
 const compileWait = 500 * time.Millisecond
 
-// CheckCompiled returns nil once those modules are compiled. Until then, the self-check is incomplete. Call it after
-// [Node.CheckServing].
+// CheckCompiled returns nil once the modules that were stored at startup are compiled. Until then, the self-check is
+// incomplete. Call it after [Node.CheckServing].
 func (n *Node) CheckCompiled(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compileWait)
 	defer cancel()

@@ -39,7 +39,7 @@ type alerts struct {
 	node *Node
 
 	mu    sync.Mutex
-	scans map[string]quotaScan // by namespace
+	scans map[string]quotaScan // cached scans, by namespace
 }
 
 // UnhealthyUpstreams implements [traffic.Node].
@@ -52,18 +52,20 @@ func (a *alerts) ExpiringCertificates(selected func(string) bool) iter.Seq[traff
 	return a.node.Certs.Expiring(selected)
 }
 
-// Counters are stored by hash, so finding full ones means to look up each pair of a consumer and a limit.
+// Limits on the scan for nearly exhausted quotas. Counters are stored by hash, so the scan must look up every
+// combination of consumer and limit.
 const (
-	// maxQuotaChecks bounds the pairs of a namespace. They take about a second.
+	// maxQuotaChecks bounds the lookups for one namespace to about a second of work.
 	maxQuotaChecks = 2_000_000
-	// reusePerCheck is how long a result is reused for each pair, so that polling takes a few percent of a core.
+	// reusePerCheck is the cache time that each lookup adds to a scan's result. It keeps polling at a few percent of a
+	// core.
 	reusePerCheck = 100 * time.Microsecond
-	// maxReuse bounds that time. Results of up to minReused pairs are not reused.
+	// maxReuse is the longest time that a result is cached. Scans with at most minReused lookups are not cached.
 	maxReuse  = time.Minute
 	minReused = 1000
 )
 
-// quotaScan is the result for one namespace.
+// quotaScan is the cached list of nearly exhausted quotas in one namespace.
 type quotaScan struct {
 	near    traffic.Quotas
 	expires time.Time

@@ -15,7 +15,7 @@ type buffered struct {
 	more    *sync.Cond
 	waiting []byte
 	closed  bool
-	err     error // of the pipe
+	err     error // the first error from writing to the pipe
 }
 
 func newBuffered(c net.Conn) *buffered {

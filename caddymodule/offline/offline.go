@@ -35,16 +35,16 @@ import (
 type Options struct {
 	// Network handles all outgoing connections. Default: no network access.
 	Network fetch.Network
-	// Namespace is where requests are routed. Default: that of their host.
+	// Namespace is the namespace for all requests. By default, each request's host selects the namespace.
 	Namespace string
 	// Env are the variables that scripts and resource files can read.
 	Env map[string]string
 	// Logger receives the output and errors of modules. Default: they are discarded.
 	Logger *zap.Logger
-	// Settings are the limits, domains and variable names of a configuration to imitate. Their cluster, network,
-	// proxy, policies and loggers are not used.
+	// Settings supplies the limits, domains and variable names of a real configuration. Its cluster, network, proxy,
+	// policies and loggers are ignored.
 	Settings node.Settings
-	// Directives are those that caddy steps may use beyond the default ones.
+	// Directives lists the Caddy directives that "caddy" steps may use in addition to the defaults.
 	Directives handlers.Directives
 }
 
@@ -59,8 +59,8 @@ type Gateway struct {
 	cancel   context.CancelFunc
 }
 
-// environment is an empty Caddy configuration, for commands that have none. Provisioning it replaces the default
-// logger and the default certificate storage of the process, so a server must use [Within].
+// environment returns an empty Caddy configuration, for commands that run without one. Provisioning it replaces the
+// process's default logger and certificate storage, so a running server must use [Within] instead.
 var environment = sync.OnceValues(func() (caddy.Context, error) {
 	silent := &caddy.CustomLog{BaseLog: caddy.BaseLog{Level: "PANIC"}}
 	return caddy.ProvisionContext(&caddy.Config{Logging: &caddy.Logging{Logs: map[string]*caddy.CustomLog{caddy.DefaultLoggerName: silent}}})
@@ -104,7 +104,7 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 			return value, ok
 		}
 	}
-	g.node.Fetch.Configure(fetch.Options{Network: s.Network}) // before any transport is made
+	g.node.Fetch.Configure(fetch.Options{Network: s.Network}) // must happen before any transport is created
 	g.policies = handlers.NewPolicies(within, g.node.Fetch, g.node.Data, g.node.Data)
 	g.policies.Limiter, g.policies.Directives = g.node.Limiter, o.Directives
 	if g.proxy, err = handlers.NewProxy(within, g.node.Fetch); err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// most is the maximum number of resources copied per kind. Of modules and routes, only those that the module needs
-// are copied.
+// most is the maximum number of resources copied per kind. Modules and routes are copied only if the tested module
+// needs them.
 const most = 1000
 
 // ownRoute names the route and service created for a module that no route uses.
@@ -41,7 +41,7 @@ func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, own
 type copier struct {
 	reader *state.Reader
 	found  map[resource.Key]resource.Object
-	own    *resource.Route // nil if stored routes use the module
+	own    *resource.Route // the generated route; nil if stored routes use the module
 }
 
 func (c *copier) gather(module *resource.Module) error {
@@ -85,14 +85,14 @@ func (c *copier) gather(module *resource.Module) error {
 	return err
 }
 
-// add copies a resource, and what it refers to.
+// add copies a resource and, recursively, the resources that it refers to.
 func (c *copier) add(key resource.Key) error {
 	if c.found[key] != nil {
 		return nil
 	}
 	object, _, err := state.Load[resource.Object](c.reader, key)
 	if err != nil || object == nil {
-		return err // what is missing is reported when the copy is stored
+		return err // a missing resource is reported when the copy is stored
 	}
 	if secret, ok := object.(*resource.Secret); ok {
 		secret.Data = secret.Name
@@ -128,7 +128,8 @@ func (c *copier) addAll(kind, namespace string) error {
 	return nil
 }
 
-// addRoute makes a route for all requests, with the module and those that it names.
+// addRoute creates a catch-all route for the module. The route also gets the other modules whose names appear in the
+// module's source.
 func (c *copier) addRoute(module *resource.Module) error {
 	names := []string{module.Name}
 	for record, err := range c.reader.List("module", module.Namespace) {

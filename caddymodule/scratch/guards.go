@@ -15,11 +15,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// signingKey is the name and the value of the secret that all jwt policies of a test run verify with.
+// signingKey is both the name and the value of a secret. In a test run, all jwt policies verify tokens with it.
 const signingKey = "signing-key-of-the-dgate-module-test-run"
 
-// adaptGuards makes the guards of a copy work without the real secrets and identity providers. The jwt policies get
-// signingKey, and the request's tokens are signed with it, so that only their claims are checked.
+// adaptGuards makes the guards in the copied resources work without real secrets or identity providers. It switches jwt
+// policies to signingKey and re-signs the request's tokens with that key, so that only their claims are checked.
 func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
 	g := guards{skip: test.SkipGuards}
 	for _, c := range changes {
@@ -49,7 +49,7 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 }
 
 type guards struct {
-	skip   bool // remove them
+	skip   bool // remove guards instead of adapting them
 	hasJWT bool // a jwt policy was adapted
 }
 

@@ -31,7 +31,7 @@ import (
 const Timeout = 10 * time.Second
 
 // atOnce limits the number of concurrent gateways, to bound memory use.
-var atOnce = make(chan struct{}, 2) //nolint:gochecknoglobals // for the process
+var atOnce = make(chan struct{}, 2) //nolint:gochecknoglobals // the limit is process-wide
 
 // logger discards its output; log entries are collected through the gateway's tail.
 var logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.DebugLevel)).Named("dgate") //nolint:gochecknoglobals // a constant
@@ -81,7 +81,8 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 	return answer, nil
 }
 
-// store applies a copy. It turns on denyByDefault last, because the routes that this closes could not be stored after it.
+// store applies the copied resources. It enables denyByDefault last, because unguarded routes cannot be stored once
+// that is on.
 func store(ctx context.Context, w *change.Writer, changes []change.Change) error {
 	var last []change.Change
 	for i, c := range changes {
@@ -154,7 +155,7 @@ func serve(gateway *offline.Gateway, request *http.Request, answer *adminext.Mod
 		p := recover()
 		answer.Broken = p != nil
 		fill(answer, w, body)
-		if p != nil && p != http.ErrAbortHandler { //nolint:errorlint // as net/http compares it
+		if p != nil && p != http.ErrAbortHandler { //nolint:errorlint // net/http also compares by identity
 			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}
 	}()

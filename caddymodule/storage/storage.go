@@ -30,7 +30,7 @@ type Storage struct {
 	key        node.Key
 	node       *node.Node
 	acquired   bool
-	validating *validating // of a configuration that is only validated
+	validating *validating // set if the configuration is only being validated
 }
 
 // CaddyModule implements [caddy.Module].
@@ -56,7 +56,7 @@ type App interface {
 	StoreKey() node.Key
 }
 
-// storeKey returns the location of the app's store or, without an app, of the one in DataDir or the default
+// storeKey returns the location of the dgate app's store. Without a dgate app, it uses DataDir or the default
 // directory.
 func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
 	asked, err := node.KeyOf(s.DataDir)

@@ -27,8 +27,9 @@ var ErrRequestBody = errors.New("the request's body cannot be read")
 
 var errBodySent = &js.TypeError{Message: "the request's body has already been passed on: read it in requestModifier first"}
 
-// PassBody is called before the request goes to an upstream or another handler, if a hook may follow. That hook can
-// still read a small body, and must not take the rest of a large one for the whole.
+// PassBody records the request body while an upstream or another handler reads it. Call it before passing the request
+// on, if another hook may run afterwards. That hook can then still read a small body. For a large body it gets an
+// error, never just the unread remainder.
 func (s *Scope) PassBody() {
 	if r := s.r; r.ContentLength != 0 && r.ContentLength <= smallUpload && r.Body != nil && !s.body.loaded && !httpmsg.Connects(r) {
 		s.upload = newUpload(r)
@@ -56,18 +57,19 @@ func (b clientBody) Read(p []byte) (int, error) {
 
 // requestBody is the request body, read on demand and at most once.
 type requestBody struct {
-	data    []byte // decoded
+	data    []byte // the body without its content coding
 	loaded  bool
-	counted int8  // 1 + the hook for which data counts towards the memory budget
-	err     error // of the first read; later reads fail the same way
+	counted int8  // 1 + the index of the last hook whose memory budget was charged for data
+	err     error // the error from the first read; later reads return it too
 }
 
-// read returns the whole body. The request keeps a body with the same content.
+// read returns the whole decoded body. The request's Body remains readable, with the same content.
 func (b *requestBody) read(f *frame) []byte {
 	switch {
 	case !b.loaded && b.err == nil:
 		b.load(f)
-	case b.loaded && b.counted != int8(f.hook+1) && f.vm.BodiesFor(int64(len(b.data))) != nil: // an earlier hook has loaded it
+	case b.loaded && b.counted != int8(f.hook+1) && f.vm.BodiesFor(int64(len(b.data))) != nil:
+		// Charge this hook for a body that an earlier hook loaded.
 		f.vm.Buffered(len(b.data))
 	}
 	b.counted = int8(f.hook + 1)
@@ -77,7 +79,8 @@ func (b *requestBody) read(f *frame) []byte {
 	return b.data
 }
 
-// load reads the body, which an upstream or the Request of a Worker may read too.
+// load reads the body into b. It coordinates with the body's other possible readers: an upstream, or the Request object
+// of a Workers-style handler.
 func (b *requestBody) load(f *frame) {
 	r, u, limit := f.s.r, f.s.upload, f.s.info.MaxBody
 	if u == nil || f.hook != RequestHandler && !u.touched.Load() && u.work == nil {
@@ -88,7 +91,7 @@ func (b *requestBody) load(f *frame) {
 	defer u.mu.Unlock()
 	switch data, whole := u.whole(); {
 	case f.hook == RequestHandler && !u.touched.Load():
-		defer func() { u.ReadCloser = r.Body }() // the Request reads what receive has put back
+		defer func() { u.ReadCloser = r.Body }() // let the Request object read the copy that receive leaves in r.Body
 		b.receive(f)
 	case !whole:
 		b.err = errBodySent
@@ -140,7 +143,7 @@ func (b *requestBody) receive(f *frame) {
 	}
 	switch {
 	case b.err == nil:
-		r.Body = replay{bytes.NewReader(b.data), src} // encoded as the client has sent it
+		r.Body = replay{bytes.NewReader(b.data), src} // keep the client's content coding for forwarding
 		b.decode(f, r.Header, limit)
 	case errors.Is(b.err, errLimit):
 		// Put back what was read, so that the request can still be proxied.

@@ -27,7 +27,7 @@ func decode(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]b
 	return raw, nil
 }
 
-// decode is [decode] for the running hook.
+// decode calls [decode], and charges the decoded bytes to the running hook's memory budget.
 func (f *frame) decode(raw []byte, encodings []string, limit int64) (data []byte, err error) {
 	if len(encodings) == 0 {
 		return raw, nil
@@ -35,7 +35,9 @@ func (f *frame) decode(raw []byte, encodings []string, limit int64) (data []byte
 	bodies := f.vm.Bodies()
 	f.vm.Blocking(func() {
 		data, err = decode(raw, encodings, limit, bodies)
-		bodies.Add(0) // the script has given up its turn
+		// Only a few scripts may process large bodies at a time, and Blocking has released the slot of this script.
+		// Add(0) makes the script wait for a slot again before it resumes.
+		bodies.Add(0)
 	})
 	return data, err
 }

@@ -33,7 +33,7 @@ func (v *ctxView) Get(key string) goja.Value {
 		return f.pathParams()
 	case "consumer":
 		return f.consumer()
-	case "options", "claims": // scripts may have properties of that name
+	case "options", "claims": // a script's own property of the same name takes precedence
 		if f.ctxBag.own(f, &f.s.bags().ctx, key) {
 			break
 		}
@@ -48,7 +48,7 @@ func (v *ctxView) Get(key string) goja.Value {
 	return f.ctxBag.get(f, &f.s.bags().ctx, key)
 }
 
-// readsClient records that a hook has read something that may not be determined by the method and URL.
+// readsClient records that a hook has read data that may differ between requests with the same method and URL.
 func (f *frame) readsClient() { f.s.readClient = f.s.readClient || f.hook != RequestHandler }
 
 // ReadClient reports whether a hook other than requestHandler may have read more of the request than its method and URL.
@@ -224,7 +224,7 @@ var ctxMethods = map[string]method{
 	"waitUntil":              {Arity: 1, Call: waitUntil},
 	"passThroughOnException": {Arity: 0, Call: func(*vmCache, goja.FunctionCall) goja.Value { return goja.Undefined() }},
 
-	// Shorthands for the methods of ctx.response(), named as in the successor of the original gateway.
+	// Shorthands for the methods of ctx.response(), named as in the Rust version of DGate.
 	"status":    {Arity: 1, Call: onResponse("status")},
 	"setStatus": {Arity: 1, Call: onResponse("status")},
 	"json":      {Arity: 1, Call: onResponse("json")},
@@ -249,7 +249,8 @@ func onResponse(name string) func(*vmCache, goja.FunctionCall) goja.Value {
 	}
 }
 
-// answering throws in responseModifier, where the response comes from the upstream.
+// answering throws if the running hook is responseModifier, which must change the upstream's response instead of
+// writing its own.
 func (f *frame) answering(what string) {
 	if f.hook == ResponseModifier {
 		f.vm.ThrowType("%s is not available in responseModifier: change ctx.upstream() instead", what)

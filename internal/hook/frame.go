@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 )
 
-// frame binds a Scope to one VM. It is the VM's scope while a hook runs, and views compare against it to detect that
-// they have expired. A frame never moves to another VM, because objects retained by the earlier VM still point to it.
+// frame binds a Scope to one VM. While a hook runs, its frame is the VM's current scope. A view has expired when its
+// frame is no longer current. A frame never moves to another VM, because objects on the first VM may still point to it.
 type frame struct {
 	s  *Scope
 	vm *js.VM
@@ -20,7 +20,7 @@ type frame struct {
 	hook   int
 	loops  []string
 	late   *late   // the hook's background work, or nil
-	pumped *pumped // or nil
+	pumped *pumped // the response that the script is still streaming, or nil
 	// up is the upstream response while responseModifier runs, and nil otherwise.
 	up *upstream
 
@@ -60,17 +60,17 @@ func (f *frame) Namespace() string {
 // not access the request.
 func (f *frame) Loops() []string { return f.loops }
 
-// shared is the scope of code that an earlier request has left on the VM. It may use fetch and the namespace's data,
-// because the running hook may be waiting for it, but it cannot reach the request.
+// shared is the scope for code that an earlier request left pending on the VM. Such code cannot access the current
+// request. It may still use fetch and the namespace's data, because the running hook may be awaiting its result.
 type shared struct{ f *frame }
 
 // Shared implements [js.SharedScope].
 func (f *frame) Shared() any { return shared{f} }
 
-// Namespace is that of the running hook, since a VM serves only one.
+// Namespace returns the running hook's namespace. All requests on a VM have the same namespace.
 func (s shared) Namespace() string { return s.f.Namespace() }
 
-// Loops is that of the running hook.
+// Loops returns the CDN-Loop header of the running hook's request.
 func (s shared) Loops() []string { return s.f.loops }
 
 // Check implements headers.Guard. It throws unless f is its VM's current frame and the request is still available.
@@ -95,7 +95,7 @@ func (f *frame) object(view goja.DynamicObject) *goja.Object {
 // on a VM.
 type bag struct{ obj *goja.Object }
 
-// open returns the bag's object, with what earlier hooks left in it.
+// open returns the bag's object, restoring the properties that earlier hooks saved in kept.
 func (b *bag) open(f *frame, kept *[]byte) *goja.Object {
 	if b.obj != nil {
 		return b.obj

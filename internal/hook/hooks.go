@@ -18,8 +18,8 @@ type Hook struct {
 	Name string
 	// Alias is another name that is accepted, or empty.
 	Alias string
-	// Member names a method of the default export that can replace the hook, with its own parameters. It may be
-	// empty.
+	// Member names a method of the module's default export that can be used instead of the hook, or is empty. The
+	// method has different parameters from the hook.
 	Member string
 	// Lenient allows an export of this name that is not a function, for modules that predate the hook.
 	Lenient bool

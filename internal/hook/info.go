@@ -11,11 +11,11 @@ import (
 type Info struct {
 	// RemoteAddr is the address of the client without a port, as trusted proxies report it.
 	RemoteAddr string
-	// Params are the parameters of the route's pattern, "*" for the wildcard rest.
+	// Params are the path parameters matched by the route's pattern. The wildcard's match is named "*".
 	Params []urlpath.Param
 	// Options is the JSON object behind ctx.options, or nil.
 	Options json.RawMessage
-	// State is shared by the request's scripts. It may be nil if there is only one.
+	// State is shared by the request's scripts. It may be nil if only one script runs.
 	State *State
 	// MaxBody is how many bytes of a body a script may buffer. Zero means no limit.
 	MaxBody int64

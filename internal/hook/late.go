@@ -14,16 +14,16 @@ import (
 // late is the background work that outlives a hook: the promises passed to ctx.waitUntil.
 type late struct {
 	f        *frame
-	run      *js.Run // nil as long as the hook runs
+	run      *js.Run // the call that continues in the background; nil until the hook ends
 	promises []goja.Value
 
-	// If cancel is set, the call's context is detached from the request's, but is still canceled with it until
-	// released is set.
+	// cancel is set if the call has its own context, which can outlive the request. Until released is set, canceling
+	// the request also cancels that context. Calling attached removes this link.
 	cancel   context.CancelCauseFunc
 	attached func() bool
 	released atomic.Bool
 
-	watches []func() bool // the stop functions of whenGone
+	watches []func() bool // each function unregisters one whenGone callback
 }
 
 // enter prepares f for a hook and returns the context to run it in. With mayLeave, the context can outlive the
@@ -59,8 +59,8 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// whenGone calls fn if the client disconnects before it has its whole response. fn notifies the script, which is then left
-// to end by itself.
+// whenGone calls fn if the client disconnects before the response is complete. From now on, a disconnect no longer
+// cancels the call: fn notifies the script, which ends by itself.
 func (l *late) whenGone(fn func()) {
 	if l.begun() {
 		return

@@ -10,14 +10,14 @@ import (
 // they are malformed.
 type pairs struct {
 	list  []pair
-	write func(rawQuery string) // where changes go; nil if nowhere
+	write func(rawQuery string) // receives the query string after each change; may be nil
 }
 
 // pair is one parameter. raw is its original encoding, or empty after a change.
 type pair struct {
 	name, value string
 	raw         string
-	bad         bool // raw does not parse: it is not shown, and is passed on unless its name is set or deleted
+	bad         bool // raw is malformed: hidden from scripts, but forwarded unless its name is set or deleted
 }
 
 func parsePairs(query string) []pair {
@@ -117,7 +117,8 @@ func (p *pairs) raw() string {
 	return b.String()
 }
 
-// encode sorts by name like url.Values.Encode, as query.encode() always has.
+// encode returns the query string sorted by name, like url.Values.Encode. Existing scripts expect this order from
+// query.encode().
 func (p *pairs) encode() string {
 	values := make(url.Values, len(p.list))
 	for _, q := range p.list {

@@ -77,7 +77,7 @@ func (f *frame) queryFrom(v goja.Value) []pair {
 	return list
 }
 
-// queryText escapes the characters in a script's query string that would end it on the wire, as browsers do.
+// queryText percent-encodes the characters that cannot appear literally in a query string, as browsers do.
 func queryText(s string) string { return text.PercentEncode(strings.TrimPrefix(s, "?"), `"#<>`) }
 
 // texts converts an array to one string per item, and any other value to a single string.

@@ -54,7 +54,7 @@ func (v *requestView) Get(key string) goja.Value {
 		return f.c.rt.ToValue(r.ContentLength)
 	case "tls":
 		return f.tls()
-	case "body": // the successor gateway's form of readBody, as a string
+	case "body": // readBody as a string, as in the Rust version of DGate
 		data := f.s.body.read(f)
 		return f.c.rt.ToValue(string(data))
 	}
@@ -123,7 +123,8 @@ func (f *frame) methodArg(v goja.Value) string {
 // escaping.
 func (f *frame) setPath(path string) {
 	u := f.s.r.URL
-	added := func(characters string) bool { // by the script; the client may have sent them escaped
+	// Ignores characters already in the path, which the client may have sent escaped.
+	added := func(characters string) bool {
 		return strings.ContainsFunc(path, func(r rune) bool { return strings.ContainsRune(characters, r) && !strings.ContainsRune(u.Path, r) })
 	}
 	switch {
@@ -172,8 +173,8 @@ func (v *requestView) Keys() []string {
 	return requestKeys
 }
 
-// requestFunction returns ctx.request, a function that returns the request object and also exposes that object's
-// fields as its own. There is one per VM; it finds the request through the current frame.
+// requestFunction returns ctx.request, which supports both ctx.request().path and ctx.request.path. The function is
+// cached per VM, and finds the request through the current frame.
 func (c *vmCache) requestFunction() goja.Value {
 	if c.callableRequest != nil {
 		return c.callableRequest

@@ -15,9 +15,9 @@ import (
 
 var errUpgrade = errors.New("the response has the status 101, but the request is not a WebSocket handshake for this hook")
 
-// respond sends v if it is a Response. A script-generated body is pumped before the hook ends, and the header waits
-// for its first chunk, so that an earlier error fails the hook and can get a proper error response. Any other response is
-// left to SendRest.
+// respond sends v if it is a Response. If the script generates the body, the body is streamed before the hook ends. The
+// header is then held back until the first chunk, so that an early error can still get a proper error response. All
+// other responses are left to SendRest.
 func (f *frame) respond(v goja.Value) error {
 	s := f.s
 	a, err := fetch.AnswerOf(s.r.Context(), v)
@@ -54,7 +54,7 @@ func (f *frame) respond(v goja.Value) error {
 // pumped is a response whose body the script is still generating.
 type pumped struct {
 	answer *fetch.Answer
-	sent   goja.Value // a promise
+	sent   goja.Value // a promise that settles when the body has been sent
 }
 
 // addHeader adds the headers of a Response to those that were set before.
@@ -76,8 +76,8 @@ func (s *Scope) beginStream(a *fetch.Answer) {
 	}
 }
 
-// warnUnused logs a warning, once per VM, if requestHandler sent nothing and returned a value that is not a Response,
-// such as an object meant to be sent as JSON.
+// warnUnused logs a warning if requestHandler sent nothing and returned something other than a Response, such as a
+// plain object. It warns once per VM.
 func (f *frame) warnUnused(v goja.Value) {
 	answered := f.s.wrote || f.s.status != 0
 	if f.hook != RequestHandler || answered || f.c.unused || goja.IsUndefined(v) || goja.IsNull(v) || f.responseObj != nil && v.SameAs(f.responseObj) {
@@ -101,7 +101,7 @@ func (f *frame) pump(r *js.Run) error {
 	default:
 		f.s.broken = err
 		if l := f.late; l != nil && len(l.promises) == 0 {
-			l.end() // the source must not go on in its timers
+			l.end() // cancel the call, so that the stream's timers stop producing data
 		}
 	}
 	return nil
@@ -181,7 +181,7 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	maps.Copy(h, a.Header)
 	up.setStatus(a.Status)
 	up.replace(made.Bytes())
-	if coding := a.Header["Content-Encoding"]; coding != nil { // replace has removed it
+	if coding := a.Header["Content-Encoding"]; coding != nil { // restore the header, which replace has removed
 		h["Content-Encoding"] = coding
 	}
 	up.stream = a.Body

@@ -232,7 +232,7 @@ var responseMethods = map[string]method{
 // redirectArgs returns the redirect target and, if status is not nil, stores the optional status argument in it.
 func redirectArgs(f *frame, what string, call goja.FunctionCall, status *int) string {
 	target, chosen := call.Argument(0), call.Argument(1)
-	if goja.IsNumber(target) && goja.IsString(chosen) { // the argument order of other frameworks
+	if goja.IsNumber(target) && goja.IsString(chosen) { // also accept redirect(status, url), as other frameworks do
 		target, chosen = chosen, target
 	}
 	if goja.IsUndefined(target) || goja.IsNull(target) {

@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// ResponseRun is a running responseModifier. It is for callers that have a response's headers before its body: they
-// start the hook with a nil Body and, if it is not done yet, call Deliver later and then Finish. All calls must be on
-// one goroutine.
+// ResponseRun is a running responseModifier, for callers that receive a response's headers before its body. Start the
+// hook with a nil Body. If the hook is not done, call Deliver when the body has arrived. Then call Finish. All calls
+// must be on one goroutine.
 type ResponseRun struct {
 	f   *frame
 	up  *upstream
@@ -91,8 +91,8 @@ func (r *ResponseRun) Abandon() {
 	r.f.dropBags()
 }
 
-// Finish waits for the hook and prepares the response for sending. Its Body is nil if it was neither delivered nor
-// replaced.
+// Finish waits for the hook and prepares the response for sending. The response's Body stays nil if no body was
+// delivered and the hook did not replace it.
 func (r *ResponseRun) Finish() error {
 	f := r.f
 	v, err := r.run.Wait()

@@ -8,13 +8,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// SendRest sends a returned Response, if that needs no script. It is called last, after the VM has been released, and
-// may block for as long as the client and the body's source take. An error means that the client received a truncated
-// response; this includes script-generated bodies.
+// SendRest sends the Response that a hook returned, unless the script has already streamed it. Call it last, after
+// releasing the VM, because it blocks on the client and on the body's source. It returns an error if the client
+// received a truncated response, even one that the script streamed.
 func (s *Scope) SendRest() error {
 	a, u, err := s.rest, s.upload, s.broken
 	s.rest = nil
-	if u != nil && s.r.Body == io.ReadCloser(u) { // see PassBody
+	if u != nil && s.r.Body == io.ReadCloser(u) { // remove the wrapper that PassBody installed
 		s.r.Body, u = u.ReadCloser, nil
 	}
 	if u != nil {
@@ -46,7 +46,8 @@ func (s *Scope) send(a *fetch.Answer) error {
 	defer func() { _ = a.Body.Close() }() // Read reports the errors that matter
 	duplex := s.upload.pending() && !a.Buffered()
 	if duplex && a.Echoes() {
-		_, _ = s.upload.Read(nil) // sends 100 Continue, which must precede the header; errors are repeated
+		// Trigger 100 Continue, which must precede the header; the next read returns any error again.
+		_, _ = s.upload.Read(nil)
 	}
 	s.writeHead(a.Status, a.Size)
 	var to io.Writer = s.w
@@ -63,7 +64,8 @@ func (s *Scope) send(a *fetch.Answer) error {
 	return err
 }
 
-// writeEmpty sends a response without a body. During an upload it states that, because the handler may go on.
+// writeEmpty sends a response without a body. During an upload it sets Content-Length: 0, so that the client knows the
+// response is complete while the handler keeps reading.
 func (s *Scope) writeEmpty(status int) {
 	if s.upload.pending() && s.r.Method != http.MethodHead {
 		s.writeHead(status, 0)

@@ -57,8 +57,8 @@ func (s *Scope) RequestHandler(vm *js.VM) error {
 	return nil
 }
 
-// ErrorHandler runs the errorHandler hook with the error that ended the request: the thrown value if it belongs to
-// vm, or else an equivalent Error.
+// ErrorHandler runs the errorHandler hook for the error that ended the request. If a script on vm threw the error, the
+// hook gets the thrown value. Otherwise it gets an equivalent Error.
 func (s *Scope) ErrorHandler(vm *js.VM, cause error) (answered bool, err error) {
 	f := s.bind(vm)
 	if err := s.run(f, ErrorHandler, (*frame).respond, f.context(), f.causeValue(cause)); err != nil {
@@ -73,8 +73,8 @@ func (s *Scope) ResponseModifier(vm *js.VM, resp *http.Response) error {
 	return s.StartResponseModifier(vm, resp).Finish()
 }
 
-// settle reports whether a response has been sent. If none has, it first sends an empty one with the status that the
-// script set, or else with fallback unless that is 0.
+// settle sends an empty response if the script has not responded, using the status that the script set or else
+// fallback. If both are 0, it sends nothing. It reports whether the request now has a response.
 func (s *Scope) settle(fallback int) (answered bool) {
 	switch {
 	case s.wrote:
@@ -92,7 +92,8 @@ func (s *Scope) call(vm *js.VM, hook int, result func(*frame, goja.Value) error)
 	return s.run(f, hook, result, f.context())
 }
 
-// run runs a hook to completion, and passes its return value to result if the value can matter.
+// run runs a hook to completion and passes its return value to result. It skips result for values that the hook's
+// caller would ignore.
 func (s *Scope) run(f *frame, hook int, result func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook, s.unsent = hook, false
 	ctx := f.enter(s.info.Late)
@@ -214,8 +215,8 @@ func RunScheduled(ctx context.Context, vm *js.VM, info Info, schedule string, du
 	return s.Linger(), err
 }
 
-// causeValue returns the second argument of errorHandler. An error that does not come from a script gets a status
-// property if it has an HTTPStatus method: the status that the client would receive.
+// causeValue returns the second argument of errorHandler. If cause is a Go error with an HTTPStatus method, the value
+// gets a status property with the status that the client would receive.
 func (f *frame) causeValue(cause error) goja.Value {
 	var script *js.Error
 	if !errors.As(cause, &script) {

@@ -16,21 +16,20 @@ type Scope struct {
 	r    *http.Request
 	info Info
 
-	status int           // what response.status() chose, 0 if nothing
+	status int           // the status that the script set, or 0
 	rest   *fetch.Answer // the unsent response, or nil
-	upload *upload       // the request body, once a Worker or the next handler may read it; or nil
-	broken error         // see Broken
+	upload *upload       // the request body if it is shared with a Worker or the next handler, or nil
+	broken error         // why a started response could not be completed, or nil
 	body   requestBody
 	query  *pairs
 
 	wrote            bool // the response header has been written
-	open             bool // the script that wrote last has not ended the response
+	open             bool // a script has written to the response without ending it
 	unsent           bool // the running hook has written something that is not flushed
 	pathSet, hostSet bool
-	readClient       bool // see ReadClient
+	readClient       bool // a hook may have read more than the method and URL
 
-	// failed is the error of the last hook that failed, and failedOn the VM that
-	// its thrown value lives on.
+	// failed is the most recent hook error. failedOn is the VM that owns its thrown value.
 	failed   *js.Error
 	failedOn *js.VM
 

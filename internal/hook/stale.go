@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// aboutBody lists the headers that describe a body, and so become stale when a script replaces it. That includes weak
-// validators: they promise that a client's cached copy is equivalent, but a script may have generated it for a
-// different client.
+// aboutBody lists the headers that become stale when a script replaces the body. Even weak validators do: they promise
+// that a cached copy is equivalent, but the script may generate a different body for each client.
 var aboutBody = [...]string{
 	"Etag", "Last-Modified", "Content-Range", "Accept-Ranges", "Content-Md5", "Digest", "Content-Digest", "Repr-Digest",
 }

@@ -22,7 +22,7 @@ type State struct {
 	Watched bool
 	Steps   []tail.Step
 
-	id     string // of the request, once a script has asked for it
+	id     string // the request ID; generated on first use unless set by SetID
 	values map[string]kept
 	kept   *bags
 }

@@ -45,7 +45,7 @@ func (f *frame) tls() goja.Value {
 // viewTLS omits unverified client certificates, which anyone can forge.
 func viewTLS(state *tls.ConnectionState) *tlsView {
 	v := &tlsView{
-		// As in Caddy's configuration and placeholders.
+		// Spell the version as Caddy's configuration and placeholders do: "tls1.3".
 		Version: strings.ToLower(strings.ReplaceAll(tls.VersionName(state.Version), " ", "")),
 		Cipher:  tls.CipherSuiteName(state.CipherSuite), SNI: state.ServerName, Proto: state.NegotiatedProtocol,
 	}

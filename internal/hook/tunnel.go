@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
-// MayUpgrade reports whether the hook has to respond to a WebSocket handshake, which fetch may then pass on.
+// MayUpgrade reports whether requestHandler is handling a WebSocket handshake. Only then may fetch forward the
+// handshake.
 func (f *frame) MayUpgrade() bool {
 	if f.hook != RequestHandler || f.late.begun() {
 		return false
@@ -41,7 +42,7 @@ func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, _ = io.Copy(upstream, from) // the peers notice a missing close frame
+		_, _ = io.Copy(upstream, from) // on error, both peers see the connection end without a close frame
 		_ = upstream.Close()
 	}()
 	_, _ = io.Copy(to, upstream)
@@ -65,6 +66,6 @@ func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	_ = buffered.Flush() // copying then fails too
+	_ = buffered.Flush() // if this fails, the caller's copy fails too
 	return replay{buffered.Reader, conn}, conn, nil
 }

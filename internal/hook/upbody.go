@@ -29,7 +29,7 @@ type upstream struct {
 	waiters []func()     // run on the VM's loop when load is done
 	deliver func(func()) // resumes the hook that is waiting for Deliver
 	decoded []byte
-	plain   bool // decoded is set
+	plain   bool // true once decoded is set
 
 	written []byte        // the script's replacement body
 	stream  io.ReadCloser // the replacement body, if Go streams it
@@ -133,7 +133,7 @@ func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goj
 		up.load, up.deliver = &load{done: make(chan struct{})}, settle
 	case up.load == nil:
 		up.start(f, func() { settle(up.wake) })
-	default: // being read, but so far only for reads without a promise
+	default: // readNow has already started the read
 		reading := up.load
 		go func() {
 			<-reading.done
@@ -206,7 +206,7 @@ func (up *upstream) content(f *frame) ([]byte, error) {
 func (up *upstream) replace(data []byte) {
 	resp := up.resp
 	up.written, up.wrote = data, true
-	if up.plain { // the loading is over, and a slow client should not keep both bodies in memory
+	if up.plain { // free the original, so that a slow client does not keep both bodies in memory
 		up.load.raw, up.decoded = nil, nil
 	}
 	resp.ContentLength = int64(len(data))
@@ -271,8 +271,8 @@ func (up *upstream) drop() {
 	}
 }
 
-// loadedBody replays a body that was read, or is still being read, for a script, followed by any remainder beyond the
-// limit.
+// loadedBody forwards a body that a script has read or is still reading. It returns the buffered bytes first, then any
+// remainder beyond the size limit.
 type loadedBody struct {
 	load *load
 	src  io.ReadCloser

@@ -14,31 +14,31 @@ import (
 )
 
 const (
-	// uploadPause is how long a client may send nothing before it is taken to wait for the response.
+	// uploadPause is how long an upload may stall before the client is assumed to be waiting for the response.
 	uploadPause = time.Second
-	// smallUpload is the size up to which a body can be read a second time, and that of a rejected request is
-	// received for background work.
+	// smallUpload is the size of the largest body that is kept for a second read. Bodies up to this size are also
+	// received for background work when the request was rejected.
 	smallUpload = 64 << 10
 )
 
 var errUploadGone = errors.New("the response ended before the body had arrived")
 
-// upload is a request body that background work can read. net/http takes a body away when its handler returns, so the
-// handler first receives what is left of it.
+// upload is a request body that background work can read. net/http closes the body when the handler returns, so the
+// handler buffers the unread part before returning.
 type upload struct {
 	io.ReadCloser
 	touched, arrived atomic.Bool
 
 	mu      sync.Mutex
 	changed sync.Cond
-	reading bool         // a goroutine reads from the client
-	ahead   bytes.Buffer // received and not yet read
-	err     error        // follows ahead
-	size    int64        // -1 if unknown
-	seen    []byte       // what has been received, until that exceeds smallUpload
+	reading bool         // a read from the client is in progress
+	ahead   bytes.Buffer // bytes received from the client, but not yet returned by Read
+	err     error        // returned by Read once ahead is empty
+	size    int64        // the Content-Length, or -1 if unknown
+	seen    []byte       // a copy of the received bytes; stops growing beyond smallUpload
 
-	// Set by keep.
-	progress chan struct{} // receives when bytes have arrived
+	// The keep method sets these fields. work is closed when the background work ends.
+	progress chan struct{} // signaled after each read from the client
 	work     <-chan struct{}
 }
 
@@ -67,7 +67,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, u.err
 }
 
-// receive reads from the client. u.mu is held, except during the read.
+// receive reads from the client. The caller holds u.mu, which is released during the read.
 func (u *upload) receive(p []byte) int {
 	u.reading = true
 	u.mu.Unlock()
@@ -75,7 +75,7 @@ func (u *upload) receive(p []byte) int {
 	u.mu.Lock()
 	u.reading = false
 	u.changed.Broadcast()
-	if u.err != nil { // the server may have discarded bytes by now
+	if u.err != nil { // end was called during the read, so the server may have discarded bytes
 		return 0
 	}
 	if u.err = err; max(u.size, int64(len(u.seen))) <= smallUpload {
@@ -89,16 +89,18 @@ func (u *upload) receive(p []byte) int {
 	return n
 }
 
-// whole returns the body if it is small and has arrived. u.mu is held.
+// whole returns the recorded bytes, and reports whether they are the complete body and within smallUpload. The caller
+// holds u.mu.
 func (u *upload) whole() ([]byte, bool) {
 	n := int64(len(u.seen))
 	return u.seen, n <= smallUpload && (n == u.size || u.size < 0 && errors.Is(u.err, io.EOF))
 }
 
-// pending reports whether the client may still send. u may be nil.
+// pending reports whether more of the body may still arrive. u may be nil.
 func (u *upload) pending() bool { return u != nil && !u.arrived.Load() }
 
-// keep starts to receive the body for the background work of a call, at most limit bytes ahead of it.
+// keep starts a goroutine that buffers the body for a call's background work. The goroutine pauses while more than
+// limit bytes are unread.
 func (u *upload) keep(call context.Context, bodies *js.Bodies, limit int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -124,8 +126,8 @@ func (u *upload) keep(call context.Context, bodies *js.Bodies, limit int64) {
 	}()
 }
 
-// await waits until a kept body has arrived or its background work has ended. With untilPause, it also returns when
-// the client stops sending, and then reports true. u may be nil.
+// await waits until keep has received the whole body or the background work has ended. If untilPause is set and the
+// client stalls for uploadPause, it returns true early. u may be nil.
 func (u *upload) await(untilPause bool) (paused bool) {
 	for u.pending() && u.work != nil {
 		var pause <-chan time.Time
@@ -143,7 +145,7 @@ func (u *upload) await(untilPause bool) (paused bool) {
 	return false
 }
 
-// end makes reads fail beyond what has been received.
+// end stops receiving. Reads return the buffered bytes, and then fail if the body is incomplete.
 func (u *upload) end() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -153,7 +155,8 @@ func (u *upload) end() {
 	u.changed.Broadcast()
 }
 
-// keepUpload receives the request body for background work, unless a large one was rejected unread.
+// keepUpload starts buffering the request body for background work. It skips a large body if the hook rejected the
+// request without reading it.
 func (f *frame) keepUpload(failed bool) {
 	s, u := f.s, f.s.upload
 	if f.hook != RequestHandler || !u.pending() {

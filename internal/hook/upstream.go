@@ -62,7 +62,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 		return c.rt.ToValue(resp.ContentLength)
 	case "transferEncoding":
 		return native.Strings(c.vm, resp.TransferEncoding)
-	case "body": // the successor gateway's form of readBody, as a string
+	case "body": // readBody as a string, as in the Rust version of DGate
 		return c.rt.ToValue(string(up.readNow(f)))
 	}
 	return c.upstream.Get(f.vm, c, key)
@@ -122,7 +122,7 @@ var upstreamMethods = map[string]method{
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
 		return f.answer().read(f, func(data []byte) (goja.Value, error) {
-			if len(data) == 0 { // as for 204 and 304: lets hooks that expect an object run unchanged
+			if len(data) == 0 { // an empty body, as with status 204 or 304, reads as {} so that hooks need no special case
 				return c.rt.NewObject(), nil
 			}
 			return c.parseJSON(data)

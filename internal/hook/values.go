@@ -15,7 +15,7 @@ import (
 type kept struct {
 	kind keptKind
 	data []byte // JSON, or the bytes of a buffer
-	v    any    // everything else
+	v    any    // a primitive value or a time.Time
 }
 
 type keptKind uint8
@@ -82,7 +82,7 @@ func (c *vmCache) keepJSON(v goja.Value) kept {
 func (k kept) value(c *vmCache) goja.Value {
 	switch k.kind {
 	case keptJSON:
-		js.CountBody(c.vm, len(k.data)) // an earlier hook may have read it
+		js.CountBody(c.vm, len(k.data)) // charge the memory budget, since the value may be a body that an earlier hook read
 		return native.ParseJSON(c.vm, k.data)
 	case keptBuffer:
 		return c.vm.ArrayBuffer(slices.Clone(k.data))

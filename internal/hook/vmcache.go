@@ -20,7 +20,7 @@ type vmCache struct {
 
 	ctx, request, response, upstream, query, record members
 
-	leftovers int  // js.Leftovers when it was created
+	leftovers int  // the value of js.Leftovers when this cache was created
 	unused    bool // warnUnused has logged its warning
 
 	empty           goja.Value
@@ -30,8 +30,8 @@ type vmCache struct {
 
 type vmCacheKey struct{}
 
-// cacheOf returns the cache for a new request. Methods act on the running request even without their object, so they
-// are replaced when code of an earlier request may still hold them.
+// cacheOf returns the VM's cache for a new request. It replaces the cache if an earlier request has left code pending
+// on the VM. That code may hold cached methods, which would otherwise act on the new request.
 func cacheOf(vm *js.VM) *vmCache {
 	latest := vm.Value(vmCacheKey{}, func(vm *js.VM) any { return new(newVMCache(vm)) }).(**vmCache)
 	if old := *latest; old.leftovers != js.Leftovers(vm) {

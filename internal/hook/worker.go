@@ -25,7 +25,7 @@ func (s *Scope) worker(vm *js.VM) error {
 	return err
 }
 
-// webRequest returns the request argument, a Request with the current state of the request.
+// webRequest builds the Request object for a Workers-style fetch method, including any changes by earlier hooks.
 func (f *frame) webRequest() *goja.Object {
 	r := f.s.r
 	u := *r.URL
@@ -70,7 +70,8 @@ func (f *frame) workerAnswer(v goja.Value) error {
 	return nil
 }
 
-// environment returns the env argument. It is process.env, which from then on inherits the namespace's secrets.
+// environment returns the env argument of a hook. This is process.env, with a prototype that exposes the namespace's
+// secrets.
 func (c *vmCache) environment() goja.Value {
 	var env *goja.Object
 	if process, ok := c.rt.GlobalObject().Get("process").(*goja.Object); ok {
@@ -80,7 +81,7 @@ func (c *vmCache) environment() goja.Value {
 		env = c.rt.NewObject()
 	}
 	secrets := c.vm.Value(secretsKey{}, func(vm *js.VM) any { return secret.Prototype(vm, c.hasEnv) }).(*goja.Object)
-	if env.Prototype() != secrets && env.SetPrototype(secrets) != nil { // the script has frozen it
+	if env.Prototype() != secrets && env.SetPrototype(secrets) != nil { // the script has frozen process.env, so use a copy
 		frozen := env
 		env = c.rt.CreateObject(secrets)
 		for _, name := range frozen.Keys() {
@@ -92,7 +93,8 @@ func (c *vmCache) environment() goja.Value {
 
 type secretsKey struct{}
 
-// hasEnv reports whether the running hook gets env. Others see no secrets in process.env, whatever the VM ran before.
+// hasEnv reports whether the running hook takes an env argument. Other hooks must not see secrets in process.env, even
+// if an earlier hook on this VM did.
 func (c *vmCache) hasEnv() bool {
 	f, ok := c.vm.Scope().(*frame)
 	if s, earlier := c.vm.Scope().(shared); earlier {

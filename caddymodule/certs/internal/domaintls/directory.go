@@ -26,7 +26,7 @@ type Directory struct {
 	keys  Opener
 	table atomic.Pointer[table]
 	seen  seenPatterns
-	news  chan struct{} // capacity 1
+	news  chan struct{} // signals changed domains; capacity 1
 
 	mu      sync.Mutex // held while building a table
 	entries map[resource.Key]*entry
@@ -87,7 +87,8 @@ func (d *Directory) entry(res *resource.Domain, before *entry) *entry {
 	}
 	e := &entry{res: res}
 	for _, text := range res.Patterns {
-		if p, err := resource.ParseHostPattern(text); err == nil { // an invalid one was stored by another version
+		// Skip invalid patterns, which another release may have stored.
+		if p, err := resource.ParseHostPattern(text); err == nil {
 			e.patterns = append(e.patterns, p)
 		}
 	}
@@ -113,7 +114,7 @@ func (d *Directory) parse(res *resource.Domain) (*tls.Certificate, error) {
 	if err != nil {
 		return public(res), fmt.Errorf("it cannot be used: %w", err)
 	}
-	return &cert, nil // with Leaf set
+	return &cert, nil // X509KeyPair has set Leaf
 }
 
 // public returns the certificate of a domain without its private key, or nil.
@@ -140,7 +141,8 @@ var (
 )
 
 // Allow returns the domain that allows issuance for name, or an error if none does. The name is lowercase ASCII. The
-// matching domain with the most specific pattern decides; among equally specific ones, any that allows issuance wins.
+// domain with the most specific matching pattern decides. If several are equally specific, it is enough that one allows
+// issuance.
 func (d *Directory) Allow(name string) (resource.Key, error) {
 	name = canonical(name)
 	t := d.table.Load()
@@ -180,8 +182,8 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resour
 	return nil, resource.Key{}
 }
 
-// Elsewhere maps each of a domain's names that is routed to another namespace to that namespace. The domain's
-// certificate is not served for these names.
+// Elsewhere finds the names that are routed outside the namespace of the domain key. It maps each such name to the
+// namespace that receives its requests. The domain's certificate is not served for these names.
 func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]string {
 	t := d.table.Load()
 	elsewhere := map[string]string{}
@@ -231,7 +233,7 @@ type Domain struct {
 	TLS string
 	// Exact lists its exact-name patterns.
 	Exact []string
-	// Prefetch is true if certificates for these names should be obtained in advance.
+	// Prefetch is true if certificates for the names in Exact should be obtained in advance.
 	Prefetch bool
 	// HasOwn is true if the domain has a custom certificate.
 	HasOwn bool

@@ -11,11 +11,11 @@ import (
 
 // Limits caps the number of new certificate orders. Zero means no limit.
 type Limits struct {
-	// PerHour is for all namespaces together.
+	// PerHour limits the hourly orders of all namespaces together.
 	PerHour int
-	// PerNamespace is for each namespace, also per hour.
+	// PerNamespace limits the hourly orders of each namespace.
 	PerNamespace int
-	// PerRegisteredDomain is for all names of a registered domain, per week.
+	// PerRegisteredDomain limits the weekly orders for all names under one registered domain.
 	PerRegisteredDomain int
 	// Issuers restricts PerRegisteredDomain to orders with these issuers; "" means all.
 	Issuers string
@@ -23,7 +23,7 @@ type Limits struct {
 
 // Order is a request for a new certificate.
 type Order struct {
-	// Name is the certificate's subject, and Namespace is that of the domain that allows it.
+	// Name is the certificate's subject. Namespace is the namespace of the domain that allows the name.
 	Name, Namespace string
 	// Issuers identifies the issuers that the order goes to.
 	Issuers string
@@ -35,7 +35,7 @@ const (
 	week = 7 * 24 * time.Hour
 )
 
-// limit is one of the limits, for one order.
+// limit is a single issuance limit that applies to an order.
 type limit struct {
 	option string
 	of     string // the namespace or registered domain; "" for all orders
@@ -65,8 +65,8 @@ type Limiter struct {
 	limits atomic.Pointer[Limits]
 
 	mu      sync.Mutex
-	counted map[string]time.Time // by name, when it was counted last
-	taken   map[group][]taken    // oldest first
+	counted map[string]time.Time // when each name was last counted
+	taken   map[group][]taken    // the orders counted in each group, oldest first
 	swept   time.Time            // when all groups were last pruned
 	refused map[Refusal]uint64
 }
@@ -82,7 +82,7 @@ type taken struct {
 
 // Refusal is the key by which rejected orders are counted.
 type Refusal struct {
-	// Namespace is that of the domain.
+	// Namespace is the namespace of the rejected order.
 	Namespace string
 	// Limit is the option that was exceeded: per_hour, per_namespace or per_registered_domain.
 	Limit string
@@ -145,8 +145,8 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 	return nil
 }
 
-// Failed records that an order produced no certificate. The next order for the name counts again. The failed one
-// stops counting against the registered domain, where CAs count only issued certificates.
+// Failed records that an order produced no certificate, so the next order for the name counts again. The failed order
+// no longer counts against the registered domain, because CAs count only issued certificates for that limit.
 func (l *Limiter) Failed(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

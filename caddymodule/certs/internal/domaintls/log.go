@@ -15,7 +15,7 @@ type Failure struct {
 	Type string
 	// Issuers identifies the issuers that were tried, or is "" if unknown.
 	Issuers string
-	// Version is a store revision. The failure does not apply to newer domains.
+	// Version is a store revision. The failure does not apply to domains changed after that revision.
 	Version uint64
 }
 
@@ -27,7 +27,7 @@ type Record struct {
 	Obtaining time.Time
 	// Failed is when issuance last failed, or zero if it has succeeded since.
 	Failed time.Time
-	// Failure is the cause of that failure.
+	// Failure describes why issuance last failed.
 	Failure
 	// Failures counts consecutive failures.
 	Failures int
@@ -131,8 +131,8 @@ func (l *Log) Served(name string, leaf *x509.Certificate) {
 	})
 }
 
-// retryPauses is the backoff after each consecutive failure. One attempt can count as two failures at Let's Encrypt,
-// one per challenge type; it allows a burst of five per name, and one more every twelve minutes.
+// retryPauses is the backoff after each consecutive failure. Let's Encrypt allows a burst of five failures per name,
+// then one every twelve minutes. A single attempt can count as two failures there, one per challenge type.
 var retryPauses = [...]time.Duration{
 	2 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 6 * time.Hour,
 }
@@ -152,8 +152,8 @@ func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
 	return record
 }
 
-// Learn adopts a failure recorded by another node, or by this one before a restart, if it is newer than the known
-// one.
+// Learn adopts a failure record from storage, unless the log has an equally recent failure for name. The record may
+// come from another node, or from before a restart.
 func (l *Log) Learn(name string, other Record) {
 	l.change(name, func(r *Record) {
 		if other.Failed.After(r.Failed) {
@@ -201,7 +201,7 @@ const remembered = 24 * time.Hour
 // Ended reports whether a failure is old enough to be forgotten.
 func (r Record) Ended(now time.Time) bool { return !r.Failed.IsZero() && now.Sub(r.Next) > remembered }
 
-// Forget drops the failures that have ended.
+// Forget drops the failures for which [Record.Ended] is true.
 func (l *Log) Forget(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// maxPatterns bounds how many patterns are remembered. Each was in a stored domain.
+// maxPatterns bounds the size of seenPatterns. Its entries come only from stored domains.
 const maxPatterns = 1 << 17
 
 // seenPatterns is a bounded set of names and of suffixes that begin with a dot.

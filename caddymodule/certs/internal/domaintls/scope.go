@@ -49,7 +49,7 @@ func ScopeOf(name, kind, problem string) string {
 	}
 	scopes, text := Scopes(name), strings.ToLower(problem)
 	switch {
-	case strings.Contains(text, "from this "): // account, IP address, or subnet
+	case strings.Contains(text, "from this "): // "from this account", or the same with an IP address or subnet
 		return everything
 	case strings.Contains(text, "exact set"), strings.Contains(text, "failed authorizations"):
 		return name

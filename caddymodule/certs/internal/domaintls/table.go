@@ -17,8 +17,8 @@ import (
 type entry struct {
 	res      *resource.Domain
 	patterns []resource.HostPattern
-	own      *tls.Certificate // with Leaf set; nil if absent or unreadable
-	err      error            // why own has no private key
+	own      *tls.Certificate // the custom certificate, with Leaf set; nil if absent or unreadable
+	err      error            // why the custom certificate has no private key, or nil
 }
 
 // matches reports whether one of the patterns matches name.
@@ -35,15 +35,15 @@ func (e *entry) names(name string) bool {
 
 // table is the immutable index that handshakes look names up in.
 type table struct {
-	ranked []*entry            // in routing order, highest rank first
-	hosts  func() *hosts.Index // of their patterns; built on first use
+	ranked []*entry            // all domains in routing order, highest rank first
+	hosts  func() *hosts.Index // indexes all patterns; built on first use
 
-	exact    map[string]ruling // by name
-	suffixes map[string]ruling // by the suffix after the *
-	lengths  []int             // of those suffixes, the longest first
+	exact    map[string]ruling // issuance decisions, by exact name
+	suffixes map[string]ruling // issuance decisions, by the suffix after the *
+	lengths  []int             // distinct key lengths in suffixes, longest first
 
-	named map[string][]*entry // by the exact names in custom certificates, highest rank first
-	wild  map[string][]*entry // by the wildcard suffixes in custom certificates, likewise
+	named map[string][]*entry // domains by the exact names in their certificates, in rank order
+	wild  map[string][]*entry // domains by the wildcard suffixes in their certificates, in rank order
 }
 
 // newTable ranks and indexes domains.
@@ -65,7 +65,7 @@ func newTable(entries map[resource.Key]*entry) *table {
 			switch {
 			case p.Form == resource.HostExact && !p.HasPort():
 				decide(t.exact, p.Text, e, e.res.TLS != resource.TLSOff)
-			case p.Form == resource.HostSuffix: // without a dot it matches third parties: *shop.com matches evilshop.com
+			case p.Form == resource.HostSuffix: // require a dot after the *, because *shop.com also matches evilshop.com
 				decide(t.suffixes, p.Text, e, e.res.TLS == resource.TLSEach && p.Text[0] == '.')
 			}
 		}
@@ -106,7 +106,7 @@ type ruling struct {
 	allows bool
 }
 
-// decide adds a ruling. The first that allows issuance wins, or else the first.
+// decide records a domain's ruling for a pattern. It replaces an earlier ruling only to turn a denial into permission.
 func decide(rulings map[string]ruling, text string, e *entry, allows bool) {
 	if before, ok := rulings[text]; !ok || allows && !before.allows {
 		rulings[text] = ruling{e, allows}
@@ -140,8 +140,8 @@ func namesOf(cert *tls.Certificate) []string {
 	return slices.Compact(names)
 }
 
-// ruling returns the decision for name of the domain with the most specific exact or suffix pattern that matches it.
-// ok is false if there is none.
+// ruling returns the issuance decision of the most specific pattern that matches name. Only exact and suffix patterns
+// count. ok is false if none matches.
 func (t *table) ruling(name string) (r ruling, ok bool) {
 	if r, ok := t.exact[name]; ok {
 		return r, true
