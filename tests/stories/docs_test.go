@@ -37,21 +37,43 @@ func TestDocs(t *testing.T) {
 		ran++
 		t.Run(strings.TrimSuffix(filepath.Base(page), ".md"), func(t *testing.T) {
 			t.Parallel()
-			dir := t.TempDir()
-			write(t, filepath.Join(dir, "README.md"), text)
-			for name, content := range files {
-				file := filepath.Join(dir, name)
-				if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-					t.Fatal(err)
-				}
-				write(t, file, content)
-			}
-			runExample(t, dir)
+			runPage(t, text)
 		})
 	}
 	if ran == 0 {
 		t.Error("no page has a Caddyfile: has the form of the pages changed?")
 	}
+}
+
+// TestPages runs examples that have the form of a page, but are too detailed for the manual.
+func TestPages(t *testing.T) {
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip("the pages use curl: ", err)
+	}
+	pages, err := filepath.Glob("testdata/pages/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatal("no pages: ", err)
+	}
+	for _, page := range pages {
+		t.Run(strings.TrimSuffix(filepath.Base(page), ".md"), func(t *testing.T) {
+			t.Parallel()
+			runPage(t, read(t, page))
+		})
+	}
+}
+
+// runPage saves the files of a page and runs its commands.
+func runPage(t *testing.T, text string) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "README.md"), text)
+	for name, content := range namedBlocks(text) {
+		file := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		write(t, file, content)
+	}
+	runExample(t, dir)
 }
 
 // codeBlock is a fenced block of code. The fence "```ts auth.ts" gives it a language and a file name.
