@@ -26,13 +26,14 @@ func NewKey(purpose ...string) Key {
 
 // Limiter counts requests by key.
 type Limiter struct {
-	id      uint64    // of this start of the node
-	began   time.Time // long before any window, and the same after a restart; see [Limiter.load]
-	shards  [shards]shard
-	sharing atomic.Bool   // there are other nodes to tell
-	urgent  chan struct{} // has a value if the file should be saved now
-	upgrade upgrade
-	models  modelNames
+	id       uint64    // of this start of the node
+	began    time.Time // long before any window, and the same after a restart; see [Limiter.load]
+	shards   [shards]shard
+	sharing  atomic.Bool   // there are other nodes to tell
+	relayDue atomic.Bool   // see [Limiter.relay]
+	urgent   chan struct{} // has a value if the file should be saved now
+	upgrade  upgrade
+	models   modelNames
 
 	reservations reservations
 

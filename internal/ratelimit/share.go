@@ -2,9 +2,11 @@ package ratelimit
 
 import (
 	"context"
+	"encoding/binary"
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,7 +31,8 @@ type Cluster interface {
 
 // other is another node.
 type other struct {
-	id       uint64 // of its start, when it has greeted this one; mu of the limiter holds for it
+	id       uint64      // of its start, when it has greeted this one; mu of the limiter holds for it
+	down     atomic.Bool // whether the last message to it failed
 	messages chan []byte
 	lost     chan struct{}   // has a value when it must be told everything
 	ctx      context.Context // ends when it is gone
@@ -67,6 +70,9 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 			})
 		}
 		l.changes(l.tellAll)
+		if l.relayDue.Swap(false) {
+			l.relay()
+		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -85,6 +91,7 @@ func (l *Limiter) meet(names []string) map[string]*other {
 		if !slices.Contains(names, name) {
 			o.cancel()
 			delete(l.others, name)
+			l.relayDue.Store(true)
 		}
 	}
 	added := map[string]*other{}
@@ -110,6 +117,23 @@ func (l *Limiter) tellAll(message []byte) {
 	}
 }
 
+// relay runs after a node has restarted, left or become unreachable, because its last messages may have reached only
+// some nodes. It sends everything except the counts of running nodes, which send their own.
+func (l *Limiter) relay() {
+	running := map[uint64]bool{}
+	l.mu.Lock()
+	for _, o := range l.others {
+		running[o.id] = !o.down.Load()
+	}
+	l.mu.Unlock()
+	_ = l.everything(func(message []byte) error { // only the callback can fail
+		if !running[binary.LittleEndian.Uint64(message[1:])] {
+			l.tellAll(message)
+		}
+		return nil
+	})
+}
+
 // inform tells a node everything, and then what changes. If that fails it begins again.
 func (l *Limiter) inform(o *other, tell func(message []byte) error) {
 	o.forget()
@@ -132,6 +156,9 @@ func (l *Limiter) inform(o *other, tell func(message []byte) error) {
 		case message := <-updates:
 			err = tell(message)
 		}
+		if wasDown := o.down.Swap(err != nil); err != nil && !wasDown {
+			l.relayDue.Store(true)
+		}
 		if err != nil {
 			o.forget()
 			select {
@@ -152,6 +179,7 @@ func (l *Limiter) Hear(from string, message []byte) error {
 	defer l.mu.Unlock()
 	if o := l.others[from]; o != nil && o.id != h.node {
 		o.id = h.node
+		l.relayDue.Store(true)
 		o.forget()
 	}
 	return nil
