@@ -4,7 +4,15 @@ import (
 	"context"
 	"maps"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
+
+// mayBeApplied reports whether a change may have taken effect despite its error.
+func mayBeApplied(err error) bool {
+	code := resource.CodeOf(err)
+	return code == resource.OutcomeUnknown || code == resource.IndexTimeout
+}
 
 // settle releases locks that were acquired by attempts with an unknown outcome.
 func (l *Manager) settle(ctx context.Context, s *session) {

@@ -76,6 +76,7 @@ type side struct {
 	*ground
 	cut     atomic.Bool   // it reaches nobody
 	forget  atomic.Bool   // changes happen, and their answers are lost
+	behind  atomic.Bool   // the next change happens, and times out waiting for the local state
 	holding chan struct{} // if not nil, changes wait for it
 	changes atomic.Int64
 	kept    atomic.Int64 // calls to the leader
@@ -94,6 +95,9 @@ func (s *side) Change(ctx context.Context, ops ...state.Op) (state.Outcome, erro
 		}
 	}
 	o, err := s.apply(ops...)
+	if s.behind.Swap(false) {
+		return state.Outcome{}, resource.Errorf(resource.IndexTimeout, "behind")
+	}
 	if s.forget.Load() {
 		return state.Outcome{}, resource.Errorf(resource.OutcomeUnknown, "lost")
 	}

@@ -40,7 +40,7 @@ func (l *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
 		if err == nil {
 			return true, nil
 		}
-		unknown := resource.CodeOf(err) == resource.OutcomeUnknown
+		unknown := mayBeApplied(err)
 		if !unknown && resource.CodeOf(err) != resource.PreconditionFailed {
 			return false, fmt.Errorf("job %s: %w", job, err)
 		}

@@ -227,7 +227,7 @@ func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.
 	started := l.start(func() {
 		outcome, err := l.group.Change(l.ctx, op)
 		if err != nil {
-			if resource.CodeOf(err) == resource.OutcomeUnknown {
+			if mayBeApplied(err) {
 				s.doubt(attempt, op.Key.Name)
 			}
 			s.forget(attempt)

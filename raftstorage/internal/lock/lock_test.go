@@ -261,3 +261,23 @@ func TestOnce(t *testing.T) {
 		}
 	})
 }
+
+// A change that times out after it was committed neither leaks a lock nor loses a job's slot.
+func TestIndexTimeout(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGround(t, quickTiming())
+		a, side := g.node("a")
+		b, _ := g.node("b")
+		mustLock(t, a, "keeps the session open")
+		side.behind.Store(true)
+		if _, err := a.Acquire(t.Context(), "x", true); resource.CodeOf(err) != resource.IndexTimeout {
+			t.Fatal(err)
+		}
+		side.behind.Store(true)
+		if mine, err := a.Once(t.Context(), "job", "1"); !mine || err != nil {
+			t.Errorf("Once: %t, %v", mine, err)
+		}
+		mustUnlock(t, mustLock(t, b, "x"))
+	})
+}
