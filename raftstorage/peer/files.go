@@ -59,7 +59,7 @@ func (c *Credentials) UseFiles(f Files) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.trust == nil || !maps.Equal(c.trust.roots, t.roots) {
+	if c.trust == nil || c.trust.name != t.name || !maps.Equal(c.trust.roots, t.roots) {
 		defer c.tell(t)
 	}
 	c.trust, c.leaf, c.made, c.signer, c.problem = t, leaf, now, nil, nil

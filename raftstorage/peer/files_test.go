@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/raftstorage/internal/waittest"
 )
 
 // pki is the certificate authority of somebody.
@@ -272,4 +274,24 @@ func problemOf(c *Credentials) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.problem
+}
+
+func TestVerifyNameClosesConnections(t *testing.T) {
+	t.Parallel()
+	own := newPKI(t)
+	f := own.files(t, t.TempDir(), leaf{dns: "dgate.internal"})
+	cred := withFiles(t, "b", f)
+	b := listen(t, cred, Options{Handler: http.HandlerFunc(whoami)})
+	a := listen(t, withFiles(t, "a", own.files(t, t.TempDir(), leaf{dns: "web.internal"})), Options{})
+	if _, err := call(t, a, b, ""); err != nil {
+		t.Fatal(err)
+	}
+	f.VerifyName = "dgate.internal"
+	if err := cred.UseFiles(f); err != nil {
+		t.Fatal(err)
+	}
+	waittest.Until(t, "the peer is rejected", func() bool {
+		_, err := call(t, a, b, "")
+		return err != nil
+	})
 }

@@ -55,11 +55,12 @@ const (
 type verified struct {
 	Identity
 	roots []string // the root certificates of the peer's verified chains
+	leaf  *x509.Certificate
 }
 
 // holds reports whether an accepted peer is still trusted.
 func (t *trust) holds(v verified) bool {
-	return slices.ContainsFunc(v.roots, func(root string) bool { return t.roots[root] })
+	return slices.ContainsFunc(v.roots, func(root string) bool { return t.roots[root] }) && t.checkName(v.leaf) == nil
 }
 
 // identify authenticates the peer of a handshake. usage is the peer's side of the connection.
@@ -99,12 +100,12 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 		if cluster != "" && cluster != t.cluster {
 			return verified{}, t.otherCluster(cluster)
 		}
-		return verified{Identity{Cluster: t.cluster, ServerID: serverID}, ends(chains)}, nil
+		return verified{Identity{Cluster: t.cluster, ServerID: serverID}, ends(chains), leaf}, nil
 	}
 	if cluster != t.cluster || serverID == "" {
 		return verified{}, t.otherCluster(cluster)
 	}
-	return verified{Identity{Cluster: cluster, ServerID: serverID}, ends(chains)}, nil
+	return verified{Identity{Cluster: cluster, ServerID: serverID}, ends(chains), leaf}, nil
 }
 
 func ends(chains [][]*x509.Certificate) []string {
