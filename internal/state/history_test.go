@@ -195,3 +195,25 @@ func mustBegin(t *testing.T, s *store) *bolt.Tx {
 	t.Cleanup(func() { _ = tx.Rollback() })
 	return tx
 }
+
+func TestHistoryBefore(t *testing.T) {
+	t.Parallel()
+	s := open(t)
+	s.command(Command{ClusterID: "c"})
+	a, b := s.by("ada", put(t, service("a", "http://1"))).Index, s.by("ada", put(t, service("b", "http://1"))).Index
+	for before, want := range map[uint64][]uint64{0: {b, a}, a: nil, b: {a}, b + 1: {b, a}} {
+		var got []uint64
+		err := s.View(func(r *Reader) error {
+			for tx, err := range r.History(before) {
+				if err != nil {
+					return err
+				}
+				got = append(got, tx.Index)
+			}
+			return nil
+		})
+		if err != nil || !cmp.Equal(got, want) {
+			t.Errorf("before %d: got %v, %v; want %v", before, got, err, want)
+		}
+	}
+}

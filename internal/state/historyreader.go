@@ -20,13 +20,13 @@ func (r *Reader) History(before uint64) iter.Seq2[*Transaction, error] {
 			return
 		}
 		cursor := bucket.Cursor()
-		k, v := cursor.Last()
+		first := cursor.Last
 		if before > 0 {
 			if next, _ := cursor.Seek(indexKey(before)); next != nil {
-				k, v = cursor.Prev()
+				first = cursor.Prev
 			}
 		}
-		for ; k != nil; k, v = cursor.Prev() {
+		for k, v := first(); k != nil; k, v = cursor.Prev() {
 			if t, err := decodeTransaction(k, v); !yield(t, err) || err != nil {
 				return
 			}
