@@ -71,6 +71,9 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 			entry.Digest = sum[:]
 		}
 		if err != nil || entry.Inputs.incomplete || bytes.Contains(code, []byte("__glob")) { // esbuild expands import("./" + name) without reporting the inputs
+			if c.Digests {
+				code = entry.Digest
+			}
 			return code, ok, err
 		}
 		entry.code, entry.Checksum = code, crc32.ChecksumIEEE(code)

@@ -2,6 +2,7 @@ package npm_test
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"os"
 	"path/filepath"
 	"strings"
@@ -73,5 +74,18 @@ func TestCacheFollowsInputs(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+	}
+}
+
+func TestDigestOfUncacheableBundle(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "lib", "a.js"), `__glob()`)
+	file := npm.File{Path: filepath.Join(dir, "main.ts"), Code: []byte(`import "./lib/a"`)}
+	code, _, _ := file.Bundle()
+	want := sha256.Sum256(code)
+	file.Cache = &npm.Cache{Digests: true}
+	if got, _, err := file.Bundle(); !bytes.Equal(got, want[:]) {
+		t.Errorf("got %.40q, %v; want the digest", got, err)
 	}
 }

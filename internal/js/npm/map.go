@@ -23,7 +23,7 @@ func smallMap(data []byte) (*sourcemap.Map, error) {
 	}
 	packages := make([]bool, len(m.Sources))
 	for i, source := range m.Sources {
-		m.Sources[i] = strings.TrimLeft(path.Clean(source), "./")
+		m.Sources[i] = path.Clean("/" + source)[1:] // without any leading "../"
 		if at := strings.LastIndex(source, folder); at >= 0 {
 			packages[i] = true
 			m.Sources[i] = source[at:]

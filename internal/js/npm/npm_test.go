@@ -209,3 +209,17 @@ func TestEmbedsSource(t *testing.T) {
 		}
 	}
 }
+
+func TestSourceNamesKeepDots(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, ".hidden", "a.js"), `a()`)
+	write(t, filepath.Join(dir, "src", "main.ts"), "")
+	bundle, _, err := npm.File{Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(`import "../.hidden/a"`)}.Bundle()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, m := sourcemap.Split(bundle); m.Sources[0] != ".hidden/a.js" {
+		t.Errorf("sources: %q", m.Sources)
+	}
+}
