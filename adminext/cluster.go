@@ -178,6 +178,7 @@ func (c *call) done(err error, warnings ...string) (*reply, error) {
 		return nil, err
 	}
 	status.Members, _ = c.members() // the operation succeeded even if members do not respond
+	status.FaultTolerance = tolerance(status.Members)
 	status.Next = nextSteps(status)
 	return dataReply(http.StatusOK, status, warnings), nil
 }

@@ -44,7 +44,7 @@ func TestClusterOperations(t *testing.T) {
 		"remove a stranger":               {"POST", "cluster/remove", `{"id":"n9"}`, three, 404, "", "members: n1 (name-n1), n2 (name-n2), n3 (name-n3)"},
 		"what would leave no majority":    {"POST", "cluster/remove", `{"id":"n2"}`, refusing(resource.Conflict, "no majority"), 409, "remove n2 force=false", "no majority"},
 		"no leader":                       {"POST", "cluster/remove", `{"id":"n2"}`, refusing(resource.NoLeader, "no leader"), 503, "remove n2 force=false", "no leader"},
-		"transfer to anybody":             {"POST", "cluster/transfer", "", three, 200, `transfer to ""`, ""},
+		"transfer to anybody":             {"POST", "cluster/transfer", "", three, 200, `transfer to ""`, `"faultTolerance":1`},
 		"transfer to a name":              {"POST", "cluster/transfer", `{"id":"name-n2"}`, three, 200, `transfer to "n2"`, ""},
 		"recover without meaning it":      {"POST", "cluster/recover", "", nil, 400, "", "permanently excludes"},
 		"recover":                         {"POST", "cluster/recover", `{"yes":true,"lastIndex":7}`, nil, 200, "recover 7", ""},
