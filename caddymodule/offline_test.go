@@ -82,3 +82,18 @@ export const requestModifier = () => { if (!take("all", 1, "1h").allowed) throw 
 	}
 	testRun() // the live limits are used up now, and the live upstream is unhealthy
 }
+
+func TestOfflineClientAddress(t *testing.T) {
+	g, err := offline.New(t.Context(), offline.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.Close()
+	for header, want := range map[string]string{"": "127.0.0.1", "192.0.2.7": "192.0.2.7", "192.0.2.7 , 192.0.2.8": "192.0.2.7"} {
+		r := httptest.NewRequest(http.MethodGet, "/", nil)
+		r.Header.Set("X-Forwarded-For", header)
+		if g.ServeHTTP(httptest.NewRecorder(), r); r.RemoteAddr != want+":50000" {
+			t.Errorf("%q: got %s, want %s", header, r.RemoteAddr, want)
+		}
+	}
+}

@@ -79,7 +79,7 @@ func readRetryAfter(text string, now time.Time) time.Time {
 // returned unchanged.
 func withTime(data []byte, at time.Time) []byte {
 	var problem map[string]any
-	if json.Unmarshal(data, &problem) != nil {
+	if json.Unmarshal(data, &problem) != nil || problem == nil {
 		return data
 	}
 	detail, _ := problem["detail"].(string)

@@ -56,3 +56,11 @@ func TestRetryAfter(t *testing.T) {
 		})
 	}
 }
+
+func TestRetryAfterKeepsOtherBodies(t *testing.T) {
+	for _, body := range []string{"null", "[]", "busy", ""} {
+		if got := withTime([]byte(body), time.Now()); string(got) != body {
+			t.Errorf("got %q, want %q", got, body)
+		}
+	}
+}

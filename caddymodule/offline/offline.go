@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/caddyserver/caddy/v2"
@@ -153,7 +154,8 @@ func (g *Gateway) RunScheduled(ctx context.Context, namespace, module string) er
 // ServeHTTP serves a request as a site with the directive `dgate` does. The client's address is the first in the
 // header X-Forwarded-For, or 127.0.0.1.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	client, err := netip.ParseAddr(r.Header.Get("X-Forwarded-For"))
+	first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
+	client, err := netip.ParseAddr(strings.TrimSpace(first))
 	if err != nil {
 		client = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
