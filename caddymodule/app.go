@@ -20,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 	"github.com/dgate-io/caddy-dgate/caddymodule/storage"
 	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
@@ -123,6 +124,7 @@ type App struct {
 	allowed  []resource.HostPattern // parsed from AllowedDomains
 	objects  manifest.Resources     // read from the resource files
 	bundles  *npm.Cache             // caches the bundled code of the modules in objects
+	modules  *change.ModuleCache    // shared with the previous configuration
 	recheck  bool                   // whether to validate objects again even if they are unchanged
 
 	background sync.WaitGroup
@@ -170,13 +172,8 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if err = a.provisionCluster(); err != nil {
 		return err
 	}
-	if a.allowed, err = parseHosts(a.AllowedDomains); err != nil {
+	if a.allowed, err = parseHosts(a.AllowedDomains, a.logger); err != nil {
 		return err
-	}
-	for i, p := range a.allowed {
-		if warning := p.Warning(); warning != "" {
-			a.logger.Warn("allowed_domains: " + a.AllowedDomains[i] + " " + warning)
-		}
 	}
 	key, err := a.storeKey()
 	if err != nil {
@@ -184,6 +181,10 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	}
 	if !a.stores {
 		key = node.RunningKey(key)
+	}
+	a.modules = new(change.ModuleCache)
+	if running := runningApp(); running != nil {
+		a.modules = running.modules
 	}
 	a.bundles, a.recheck = a.bundleCache(), a.changesChecks()
 	if a.objects, err = a.readResources(a.bundles); err != nil {

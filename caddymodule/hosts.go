@@ -7,12 +7,13 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // parseHosts parses the allowed_domains option. The error names every invalid pattern and empty placeholder.
-func parseHosts(texts []string) ([]resource.HostPattern, error) {
+func parseHosts(texts []string, logger *zap.Logger) ([]resource.HostPattern, error) {
 	repl := caddy.NewReplacer()
 	var patterns []resource.HostPattern
 	var errs []error
@@ -27,6 +28,9 @@ func parseHosts(texts []string) ([]resource.HostPattern, error) {
 			var pattern resource.HostPattern
 			if err == nil {
 				pattern, err = resource.ParseHostPattern(name)
+			}
+			if warning := pattern.Warning(); err == nil && warning != "" {
+				logger.Warn("allowed_domains: " + name + " " + warning)
 			}
 			patterns = append(patterns, pattern)
 		}

@@ -3,6 +3,10 @@ package caddymodule
 import (
 	"strings"
 	"testing"
+
+	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 )
 
 func TestAllowedDomains(t *testing.T) {
@@ -22,7 +26,7 @@ func TestAllowedDomains(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			patterns, err := parseHosts(tt.texts)
+			patterns, err := parseHosts(tt.texts, zap.NewNop())
 			if tt.want == nil {
 				if err != nil || len(patterns) != len(tt.texts)+strings.Count(name, "list") {
 					t.Errorf("%d patterns, error %v", len(patterns), err)
@@ -35,5 +39,15 @@ func TestAllowedDomains(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAllowedDomainsWarnsInList(t *testing.T) {
+	core, logs := observer.New(zap.WarnLevel)
+	if _, err := parseHosts([]string{"a.com,.b.com"}, zap.New(core)); err != nil || logs.FilterMessageSnippet(": .b.com matches nothing").Len() != 1 {
+		t.Errorf("error %v, warnings %v", err, logs.All())
+	}
+	if err := caddy.Validate(&caddy.Config{AppsRaw: caddy.ModuleMap{"dgate": []byte(`{"storage": "memory", "allowed_domains": ["a.com,.b.com"]}`)}}); err != nil {
+		t.Error(err)
 	}
 }

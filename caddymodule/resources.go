@@ -174,7 +174,7 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 		listed[i].Recheck = a.recheck
 	}
 	writer := a.Writer()
-	writer.Divide = cli.Divide
+	writer.Divide, writer.Modules = cli.Divide, a.modules
 	loaded, err := writer.Load(state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, listed, mode)
 	if !resource.Passes(err) {
 		a.logSkipped(loaded.Skipped)

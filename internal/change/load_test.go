@@ -319,3 +319,34 @@ func TestRevivedCredentialWarns(t *testing.T) {
 		t.Errorf("warnings: %q", warnings)
 	}
 }
+
+// Loads with a cache store the same resources and records as loads without one.
+func TestModuleCache(t *testing.T) {
+	plain, cached := newFleet(t, state.LevelRollouts), newFleet(t, state.LevelRollouts)
+	cached.Modules = new(change.ModuleCache)
+	for i, step := range []string{"load a", "load a", "load b", "load b tag", "apply c", "load b tag", "delete c", "load b tag", "load a", "apply d", "load d"} {
+		var got []string
+		for _, f := range []*fleet{plain, cached} {
+			words := strings.Fields(step)
+			m := &resource.Module{Name: "m", Namespace: "default", Type: resource.TypeScript, Payload: []byte(words[1]), Tags: words[2:]}
+			var err error
+			switch words[0] {
+			case "load":
+				_, err = f.Load(t.Context(), "A", []change.Listed{{Object: m}}, change.Reloaded)
+			case "apply":
+				_, err = f.Apply(t.Context(), change.Change{Object: m})
+			case "delete":
+				_, err = f.Apply(t.Context(), change.Change{Key: m.Key()})
+			}
+			rec, _, _ := f.store.DB().Get(m.Key())
+			listing, found, _ := f.store.DB().Get(resource.Key{Kind: state.Listed, Namespace: "resource", Name: "module/default/m"})
+			if err != nil || !found {
+				t.Fatalf("step %d: listed: %t, error: %v", i, found, err)
+			}
+			got = append(got, fmt.Sprintf("%d %s %s", f.store.DB().Applied(), rec.Data, listing.Data))
+		}
+		if got[0] != got[1] {
+			t.Fatalf("step %d: got %s, want %s", i, got[1], got[0])
+		}
+	}
+}

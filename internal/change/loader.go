@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"slices"
 	"time"
@@ -40,6 +41,7 @@ type loader struct {
 // item is the decision about one resource.
 type item struct {
 	Listed
+	digest   string // of a module, if it is known
 	version  uint64 // of the stored resource
 	same     bool   // whether that equals the listed one
 	apply    bool
@@ -63,9 +65,18 @@ func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
 		if err := one.Object.Validate(); err != nil { // for the canonical form
 			return fmt.Errorf("%s: %w", one.Object.Key(), resource.ValidationError(err))
 		}
+	}
+	modules := l.writer.Modules.hash(listed)
+	for _, one := range listed {
 		it := item{Listed: one}
-		if it.version, it.same, err = l.stored(one.Object); err != nil {
-			return err
+		if h, ok := modules[one.Object.Key()]; ok {
+			rec, _, _ := l.db.Get(one.Object.Key()) // errors recur below
+			it.digest, it.version, it.same = h.digest, rec.Version, maphash.Bytes(h.seed, rec.Data) == h.hash
+		}
+		if !it.same {
+			if it.version, it.same, err = l.stored(one.Object); err != nil {
+				return err
+			}
 		}
 		l.items = append(l.items, it)
 	}
@@ -134,9 +145,11 @@ func (l *loader) write(key resource.Key, old state.Record, value any) error {
 // decide reports whether to apply a resource, and records its edition.
 func (l *loader) decide(ctx context.Context, it item, list *listing, name string) (apply bool, err error) {
 	key := listingKey(it.Object.Key())
-	public, secret, err := digests(it.Object)
-	if err != nil {
-		return false, err
+	public, secret := it.digest, ""
+	if public == "" {
+		if public, secret, err = digests(it.Object); err != nil {
+			return false, err
+		}
 	}
 	before := l.before[name]
 	i, readable := l.find(key, list, public, secret)

@@ -66,6 +66,8 @@ type Writer struct {
 	Store Store
 	// Divide splits resource files that do not fit in one command. It may be nil.
 	Divide Divider
+	// Modules speeds up repeated loads of resource files. It may be nil.
+	Modules *ModuleCache
 	// Code may be nil: then nothing is compiled.
 	Code Code
 	// Sealer may be nil: then no secret can be stored.
