@@ -31,7 +31,7 @@ func (b *inbox) open() {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.call, b.ctx, b.wake, b.waiting = b.vm.Call(), b.vm.Context(), b.vm.Pending(), nil
+	b.call, b.ctx, b.wake, b.waiting = b.vm.Call(), b.vm.Context(), js.Subscribe(b.vm), nil
 }
 
 // post schedules fn on the event loop. The returned context is canceled when the test ends, after which fn may never
@@ -54,7 +54,7 @@ func (b *inbox) post(fn func()) context.Context {
 func (b *inbox) deliver() {
 	b.mu.Lock()
 	fns := b.waiting
-	b.waiting, b.wake = nil, b.vm.Pending()
+	b.waiting, b.wake = nil, js.Subscribe(b.vm)
 	b.mu.Unlock()
 	for _, fn := range fns {
 		fn()
