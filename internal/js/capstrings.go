@@ -89,7 +89,7 @@ func (vm *VM) capReplace(proto *goja.Object, name string) error {
 		if isObject(call.Argument(1)) {
 			vm.checkLength(name, s, maxArray) // all matches are found before the function is called
 		}
-		if vm.replacedLength(s, call) > maxString {
+		if vm.replacedLength(name, original, s, call) > maxString {
 			vm.Throw(tooLong(name, maxString))
 		}
 		return must(original(s, call.Arguments...))
@@ -102,47 +102,45 @@ func delegates(call goja.FunctionCall) bool { return isObject(call.This) && isOb
 
 // replacedLength returns an upper bound on the length of s.replace(pattern, replacement), or 0 if no check is needed. A
 // replacer function needs none, because it can be interrupted.
-func (vm *VM) replacedLength(s goja.String, call goja.FunctionCall) float64 {
+func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, call goja.FunctionCall) float64 {
 	with, ok := call.Argument(1).(goja.String)
 	if !ok {
 		return 0
 	}
+	template := strings.ReplaceAll(with.String(), "$$", "")
+	sides := strings.Count(template, "$`") + strings.Count(template, "$'")
+	groups := float64(strings.Count(template, "$") - sides)
 	length := float64(s.Length())
-	each := float64(with.Length())
-	if dollars := strings.Count(with.String(), "$"); dollars > 0 {
-		each += float64(dollars) * length
-	}
-	if (length+1)*each+length <= maxString {
+	each := float64(with.Length()) + float64(sides)*length // per match, without its groups
+	if (length+1)*(each+groups*length)+length <= maxString {
 		return 0 // within the limit even if every position matches
 	}
-	matches := 1.0
-	switch pattern := call.Argument(0).(type) {
-	case goja.String:
-		if n := pattern.Length(); n > 0 {
-			matches = float64(strings.Count(s.String(), pattern.String()))
-		} else {
-			matches = length + 1
-		}
-	case *goja.Object:
-		matches = vm.countMatches(s, pattern)
-	}
-	return length + matches*each
-}
-
-// countMatches returns the number of matches of pattern in s.
-func (vm *VM) countMatches(s goja.String, pattern *goja.Object) float64 {
-	match, ok := goja.AssertFunction(vm.rt.ToValue(s).ToObject(vm.rt).Get("match"))
+	pattern, ok := call.Argument(0).(*goja.Object)
 	if !ok {
-		return 1
+		text, matches := vm.toString(call.Argument(0)), 1
+		if name == "replaceAll" {
+			matches = strings.Count(s.String(), text.String())
+		}
+		return length + float64(matches)*(each+(groups-1)*float64(text.Length()))
 	}
-	found, err := match(s, pattern)
-	if err != nil {
-		panic(err)
+	vm.checkLength(name, s, maxArray)
+	last := pattern.Get("lastIndex")
+	must(replace(s, pattern, vm.rt.ToValue(func(match goja.FunctionCall) goja.Value {
+		longest := 0 // a group in a lookahead can be longer than the match
+		for _, v := range match.Arguments {
+			if group, ok := v.(goja.String); ok {
+				longest = max(longest, group.Length())
+			} else if goja.IsNumber(v) { // the offset follows the groups
+				break
+			}
+		}
+		length += each + groups*float64(longest)
+		return vm.rt.ToValue("")
+	})))
+	if last != nil {
+		vm.Must(pattern.Set("lastIndex", last)) // a sticky pattern has advanced
 	}
-	if list, ok := found.(*goja.Object); ok {
-		return list.Get("length").ToFloat()
-	}
-	return 0
+	return length
 }
 
 // subject converts the receiver of a string method to a string in place and returns it. It returns nil for null and

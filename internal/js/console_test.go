@@ -17,6 +17,7 @@ func TestConsole(t *testing.T) {
 		"error":          {`console.error("a")`, "error: a"},
 		"nothing":        {`console.log()`, "info: "},
 		"verbs":          {`console.log("%s %d %i %f %j %o %O %%", "a", "5", 5.9, "1.5", { a: 1 }, [1], { b: "c" })`, `info: a 5 5 1.5 {"a":1} [ 1 ] { b: 'c' } %`},
+		"numeric verbs":  {`console.log("%i %i %i %f %i %d %f", Infinity, 1e19, "12px", "", 5n, 5n, 5n)`, "info: NaN 10000000000000000000 12 NaN 5n 5n 5"},
 		"verb unused":    {`console.log("%s %s", "a")`, "info: a %s"},
 		"verb left":      {`console.log("%s", "a", "b")`, "info: a b"},
 		"unknown verb":   {`console.log("100%x", 1)`, "info: 100%x 1"},

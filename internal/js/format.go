@@ -1,7 +1,6 @@
 package js
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/dop251/goja"
@@ -75,14 +74,15 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 		if _, ok := v.(*goja.Symbol); ok {
 			return "NaN"
 		}
-		if verb == 'd' {
-			return v.ToNumber().String()
+		switch {
+		case verb == 'f':
+			return reflectFunc(native(vm.builtin("parseFloat"))).call(v).String()
+		case goja.IsBigInt(v):
+			return v.String() + "n"
+		case verb == 'i':
+			return reflectFunc(native(vm.builtin("parseInt"))).call(v).String()
 		}
-		f := v.ToFloat()
-		if verb == 'i' && f == f {
-			return strconv.FormatInt(int64(f), 10)
-		}
-		return vm.rt.ToValue(f).String()
+		return v.ToNumber().String()
 	case 'j':
 		data, err := vm.Stringify(v)
 		switch {

@@ -98,6 +98,7 @@ func TestOneCallBombs(t *testing.T) {
 		"from":              `Array.from({ length: 2 ** 31 })`,
 		"replace":           `"a".repeat(1e3).replace(/a/g, "b".repeat(1e6))`,
 		"replaceAll":        `"a".repeat(1e3).replaceAll("a", "b".repeat(1e6))`,
+		"replace, groups":   `"a".repeat(200).replace(/(?=(.*))/g, "$1".repeat(1e3))`,
 		"replace, dollars":  `"a".repeat(1e4).replace(/a/g, "$'$'")`,
 		"ArrayBuffer":       `new ArrayBuffer(2 ** 40)`,
 		"Uint8Array":        `new Uint8Array(2 ** 34)`,

@@ -24,6 +24,7 @@ func TestWebCryptoRandom(t *testing.T) {
 		"randomUUID":                  {Code: `return /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/.test(crypto.randomUUID()) && crypto.randomUUID() !== crypto.randomUUID()`, Want: `true`},
 		"getRandomValues":             {Code: `const x = new Uint8Array(32); return [crypto.getRandomValues(x) === x, x.some(v => v !== 0), crypto.getRandomValues(new Uint32Array(4)).some(v => v > 0xffff)]`, Want: `[true,true,true]`},
 		"of a part":                   {Code: `const x = new Uint8Array(64); crypto.getRandomValues(x.subarray(32)); return [x.slice(0, 32).every(v => v === 0), x.slice(32).some(v => v !== 0)]`, Want: `[true,true]`},
+		"of BigInts":                  {Code: `return [BigInt64Array, BigUint64Array].map(A => crypto.getRandomValues(new A(2)).some(v => v !== 0n))`, Want: `[true,true]`},
 		"of a Buffer":                 {Code: `return crypto.getRandomValues(Buffer.alloc(16)).some(v => v !== 0)`, Want: `true`},
 		"getRandomValues of floats":   {Code: `crypto.getRandomValues(new Float64Array(1))`, Err: `TypeMismatchError: getRandomValues: expected a typed array of integers, got Float64Array`},
 		"getRandomValues of an array": {Code: `crypto.getRandomValues([1])`, Err: `TypeMismatchError: getRandomValues: expected a typed array of integers, got Array`},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
@@ -65,21 +66,21 @@ func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 		return c.object(bytes.Clone(c.data("Buffer.from", obj)))
 	}
 	if length := obj.Get("length"); goja.IsNumber(length) && obj.ClassName() != "String" {
-		return c.object(c.list(obj))
+		return c.object(c.list(obj, length))
 	}
-	if list, ok := obj.Get("data").(*goja.Object); ok && native.Text(obj.Get("type")) == "Buffer" {
-		return c.object(c.list(list))
+	if list, ok := obj.Get("data").(*goja.Object); ok && js.ClassName(list) == "Array" && native.Text(obj.Get("type")) == "Buffer" {
+		return c.object(c.list(list, list.Get("length")))
 	}
 	return nil
 }
 
 // list returns the low byte of each number in an array.
-func (c *class) list(obj *goja.Object) []byte {
-	n := obj.Get("length").ToFloat()
+func (c *class) list(obj *goja.Object, length goja.Value) []byte {
+	n := length.ToInteger()
 	if n > maxItems {
 		c.outOfRange("Buffer.from: more than %d elements", maxItems)
 	}
-	b := make([]byte, int(max(0, n)))
+	b := make([]byte, max(0, n))
 	for i := range b {
 		if item := obj.Get(strconv.Itoa(i)); item != nil {
 			b[i] = byte(item.ToInteger())

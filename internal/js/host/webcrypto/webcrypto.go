@@ -82,7 +82,7 @@ func holdsIntegers(t reflect.Type) bool {
 		return false
 	}
 	kind := t.Elem().Kind()
-	return kind >= reflect.Int8 && kind <= reflect.Uint32
+	return kind >= reflect.Int8 && kind <= reflect.Uint64
 }
 
 // job is an operation whose arguments have been parsed. The function do must not use the VM, and returns a []byte, a
