@@ -25,3 +25,32 @@ func TestWarningsAboutWorkers(t *testing.T) {
 		}
 	}
 }
+
+// These warnings are only for Workers.
+func TestWarningsAboutWorkerBehavior(t *testing.T) {
+	e := newTestEngine()
+	const globals = "let hits = 0; globalThis.fetch = globalThis.ReadableStream = globalThis.CompressionStream = null; "
+	for code, want := range map[string]string{
+		`[new CompressionStream("gzip"), { "Content-Encoding": "gzip" }]`:                           "compresses gzip data again",
+		`[new CompressionStream("gzip"), { "Content-Encoding": "gzip" }, { encodeBody: "manual" }]`: "",
+		`new ReadableStream({ start(c) { c.error(1) } })`:                                           "before its first chunk",
+		`new ReadableStream({ start(c) { console.error(1); c.enqueue(1); c.error(1) } })`:           "",
+		`ctx.waitUntil(request.text().then(ctx))`:                                                   "delays the response",
+		`ctx.waitUntil(ctx(await request.text()))`:                                                  "",
+		`fetch("/", { body: request.body })`:                                                        "307 or 308",
+		`fetch("/", { body: request.body, redirect: "manual" })`:                                    "",
+		`fetch("/", request)`: "",
+		`hits++`:              "counts per VM",
+		`hits += 1`:           "counts per VM",
+		`(hits) => hits++`:    "",
+		`hits ??= 1`:          "",
+	} {
+		got := strings.Join(warningsOf(e, ts(globals+"export default { async fetch(request, ctx) {\nreturn "+code+"} }")), "\n")
+		if (got == "") != (want == "") || want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want)) {
+			t.Errorf("%s: got %q, want %q in line 2", code, got, want)
+		}
+		if got := warningsOf(e, ts(globals+"export const requestHandler = async (request, ctx) => "+code)); len(got) > 0 {
+			t.Errorf("%s outside a Worker: %q", code, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package compiler
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dop251/goja/ast"
@@ -43,9 +44,10 @@ func (p *Script) Lint(src Source, o Options) Findings {
 
 func (t *tree) lint(o Options) (found Findings) {
 	g := &globals{tree: t, exists: o.HasGlobal, known: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true}}
+	worker := workerOf(t)
 	walk(t.Program, func(node any) {
 		g.collect(node)
-		warning := workersWarning(node)
+		warning := cmp.Or(workersWarning(node), worker.warning(node))
 		if w, ok := constantPattern(node); ok {
 			warning = regex.Warning(w)
 		}

@@ -1,10 +1,13 @@
 package compiler
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/dop251/goja/ast"
+	jstoken "github.com/dop251/goja/token"
+	"github.com/dop251/goja/unistring"
 )
 
 // workersWarning returns a warning if node uses a feature of Cloudflare Workers that has no effect here, or "".
@@ -33,6 +36,91 @@ func workersWarning(node any) string {
 		}
 	}
 	return ""
+}
+
+// worker finds code that is valid in any module, but that the author of a Worker expects to behave differently.
+type worker struct {
+	*tree
+	variables map[unistring.String]bool // declared beside the object that has the fetch method; nil if there is none
+	fetch     span                      // that object
+	encodes   bool                      // whether Workers would compress a response
+}
+
+func workerOf(t *tree) worker {
+	w := worker{tree: t}
+	walk(t.Program, func(node any) {
+		block, ok := node.(*ast.BlockStatement)
+		if !ok || w.variables != nil {
+			return
+		}
+		names := map[unistring.String]bool{}
+		for _, statement := range block.List {
+			if declaration, ok := statement.(*ast.VariableStatement); ok { // esbuild declares module variables with var
+				for _, b := range declaration.List {
+					eachBound(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
+					if members(b.Initializer)["fetch"] != nil && t.editable(b.Idx0()) != "" {
+						w.variables, w.fetch = names, spanOf(b.Initializer)
+					}
+				}
+			}
+		}
+	})
+	w.encodes = w.variables != nil && !strings.Contains(t.text, "encodeBody") && gzipHeader.MatchString(t.text)
+	return w
+}
+
+// These match code as esbuild prints it.
+var (
+	lateRead   = regexp.MustCompile(`(\(|=> )req\w*(\.clone\(\))?\.(text|json|arrayBuffer|bytes|blob|formData)\(`)
+	gzipHeader = regexp.MustCompile(`(?i)"content-encoding"[:,] "gzip"`)
+)
+
+func (w worker) code(n ast.Node) string {
+	from := max(int(n.Idx0())-w.File.Base(), 0)
+	return w.text[from:min(max(from, int(n.Idx1())-w.File.Base()), from+4096, len(w.text))] // bounded, because nodes nest
+}
+
+func (w worker) warning(node any) string {
+	if w.variables == nil {
+		return ""
+	}
+	var counter ast.Expression
+	switch n := node.(type) {
+	case *ast.NewExpression:
+		if isNamed(n.Callee, "CompressionStream") && strings.Contains(w.code(n), `"gzip"`) && w.encodes {
+			return "Workers compresses gzip data again if a response has Content-Encoding: gzip, but DGate does not; set encodeBody: \"manual\" for the same result in both"
+		}
+		if isNamed(n.Callee, "ReadableStream") && failsFirst(w.code(n)) {
+			return "if a response stream fails before its first chunk, the client gets 500, where Workers aborts a 200; enqueue a chunk first"
+		}
+	case *ast.CallExpression:
+		if nameBegins(n.Callee, "waitUntil") && lateRead.MatchString(w.code(n)) {
+			return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
+		}
+		if isNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
+			if init := members(n.ArgumentList[1]); init["redirect"] == nil && nameBegins(init["body"], "body") && strings.Contains(w.code(init["body"]), "req") {
+				return "with a streamed body, fetch returns a 307 or 308 response, where Workers rejects; set the option redirect to \"manual\" or \"error\""
+			}
+		}
+	case *ast.UnaryExpression:
+		if n.Operator == jstoken.INCREMENT {
+			counter = n.Operand
+		}
+	case *ast.AssignExpression:
+		if n.Operator == jstoken.PLUS {
+			counter = n.Left
+		}
+	}
+	if id, ok := counter.(*ast.Identifier); ok && w.variables[id.Name] && w.fetch.has(id.Idx) {
+		return "this module variable counts per VM, and concurrent requests use different VMs; to count all requests, use dgate/limit or a document"
+	}
+	return ""
+}
+
+// failsFirst reports whether the code of a stream raises an error ahead of its first enqueue.
+func failsFirst(code string) bool {
+	code, _, _ = strings.Cut(code, ".enqueue(")
+	return strings.Contains(code, "throw ") || strings.Count(code, ".error(") > strings.Count(code, "console.error(")
 }
 
 // leavesTimer reports whether a statement sets a timer and discards its ID.
