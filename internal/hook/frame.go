@@ -43,6 +43,7 @@ func (s *Scope) bind(vm *js.VM) *frame {
 		f = new(frame)
 	}
 	f.s, f.vm, f.c = s, vm, cacheOf(vm)
+	f.c.frames++
 	s.frame = f
 	return f
 }
@@ -60,8 +61,9 @@ func (f *frame) Namespace() string {
 // not access the request.
 func (f *frame) Loops() []string { return f.loops }
 
-// shared is the scope for code that an earlier request left pending on the VM. Such code cannot access the current
-// request. It may still use fetch and the namespace's data, because the running hook may be awaiting its result.
+// shared is the scope for code that an earlier request left pending on the VM. Such code reaches the current
+// request only through objects that the request has given it, as in a queued job. It may use fetch and the namespace's
+// data, because the running hook may be awaiting its result.
 type shared struct{ f *frame }
 
 // Shared implements [js.SharedScope].
@@ -81,10 +83,7 @@ func (f *frame) Check() {
 }
 
 // running reports whether f is its VM's current frame.
-func (f *frame) running() bool {
-	now, _ := f.vm.Scope().(*frame)
-	return now == f
-}
+func (f *frame) running() bool { return f.c.running() == f }
 
 // object makes the JavaScript object of a view.
 func (f *frame) object(view goja.DynamicObject) *goja.Object {

@@ -47,8 +47,8 @@ func (f *frame) enter(mayLeave bool) context.Context {
 
 // waitUntil implements ctx.waitUntil(promise).
 func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
-	f, ok := c.vm.Scope().(*frame)
-	if !ok {
+	f := c.running()
+	if f == nil {
 		c.vm.ThrowType("request is finished")
 	}
 	if f.late == nil {

@@ -21,6 +21,7 @@ type vmCache struct {
 	ctx, request, response, upstream, query, record members
 
 	leftovers int  // the value of js.Leftovers when this cache was created
+	frames    int  // how many frames have used this cache
 	unused    bool // warnUnused has logged its warning
 
 	empty           goja.Value
@@ -55,10 +56,24 @@ func newVMCache(vm *js.VM) *vmCache {
 	}
 }
 
+// running returns the frame of the running hook, or nil. Code of an earlier request gets the frame only if no other
+// request has used c, so that a method which that code has saved cannot act on the wrong request.
+func (c *vmCache) running() *frame {
+	switch scope := c.vm.Scope().(type) {
+	case *frame:
+		return scope
+	case shared:
+		if scope.f.c == c && c.frames == 1 {
+			return scope.f
+		}
+	}
+	return nil
+}
+
 // current returns the frame of the running hook, and throws if there is none.
 func (c *vmCache) current() *frame {
-	f, ok := c.vm.Scope().(*frame)
-	if !ok || f.c != c || f.late.begun() {
+	f := c.running()
+	if f == nil || f.c != c || f.late.begun() {
 		c.vm.ThrowType("request is finished")
 	}
 	return f

@@ -44,6 +44,9 @@ func (s *slot) heapLimit() uint64 {
 	return max(s.heap, s.heap+(size+mib-1)/mib*mib*perByte)
 }
 
+// arrayLimit returns how many elements one call of a built-in may touch. A JSON body can have one for every two bytes.
+func (s *slot) arrayLimit() int64 { return max(maxArray, s.buffered.Load()/2) }
+
 // spareHeap returns the heap size below which the process has memory to spare: half of Go's memory limit, which Caddy
 // derives from the container or the machine. It is 0 if there is no limit to go by.
 func spareHeap() uint64 {
@@ -73,8 +76,7 @@ func CountBody(vm *VM, size int) {
 // ChunkReceived restarts the CPU limit after a stream has read size bytes. Normally a wait restarts the limit, but a
 // script never waits if data arrives faster than it is processed. ChunkReceived must be called on the event loop.
 func ChunkReceived(vm *VM, size int) {
-	vm.slot.leave()
-	vm.slot.enter()
+	vm.slot.restart()
 	vm.slot.chunks.Store(int64(size / bytesPerChunk))
 	vm.slot.streamed += size
 }

@@ -212,3 +212,16 @@ func TestAllowanceNeedsSpareMemory(t *testing.T) {
 		}
 	}
 }
+
+// A JSON body can have an element for every two bytes.
+func TestAllowanceForElements(t *testing.T) {
+	const code = `export async function requestHandler(size, length) { await read(size); [].some.call({ length, 0: 1 }, Boolean) }`
+	withBodies(t, Limits{}, code, nil, func(t *testing.T, _ *Engine, call func(...int) error) {
+		if err := call(10*mib, 5*mib); err != nil {
+			t.Error(err)
+		}
+		if call(10*mib, 5*mib+1) == nil || call(0, 5*mib) == nil {
+			t.Error("more elements were allowed than the body can have")
+		}
+	})
+}

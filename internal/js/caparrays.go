@@ -1,7 +1,6 @@
 package js
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -21,9 +20,7 @@ func lengthProperty(o *goja.Object) goja.Value { return o.Get("length") }
 // elements converts the length of an array-like object, and throws if it has too many elements.
 func (vm *VM) elements(what string, length goja.Value) int64 {
 	n := orUndefined(length).ToInteger()
-	if n > maxArray {
-		vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", what, maxArray)})
-	}
+	vm.capCount(what, float64(n))
 	return max(n, 0)
 }
 
@@ -87,9 +84,7 @@ func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 	if units > 2*maxString {
 		vm.Throw(tooLong(name, 2*maxString))
 	}
-	if elements > maxArray {
-		vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", name, maxArray)})
-	}
+	vm.capCount(name, elements)
 }
 
 // flat implements Array.prototype.flat. goja's version recurses forever on a cyclic array and crashes the process. The
@@ -118,9 +113,8 @@ func (vm *VM) flatten(to []any, o *goja.Object, n, depth int64, level int) []any
 		} else {
 			to = append(to, v)
 		}
-		if vm.checkpoint(); len(to) > maxArray {
-			vm.Throw(&RangeError{fmt.Sprintf("flat: more than %d elements", maxArray)})
-		}
+		vm.checkpoint()
+		vm.capCount("flat", float64(len(to)))
 	}
 	return to
 }

@@ -13,7 +13,7 @@ const (
 	// maxNormalized is the maximum length of a string to normalize. Unicode normalization takes a microsecond per
 	// character.
 	maxNormalized = 1 << 20
-	// maxArray is how many elements one call of a built-in may touch.
+	// maxArray is how many elements one call of a built-in may touch, unless slot.arrayLimit allows more.
 	maxArray = 5_000_000
 )
 
@@ -85,14 +85,17 @@ func (vm *VM) thisString(method string, call goja.FunctionCall) goja.String {
 	return vm.toString(call.This)
 }
 
-// capLength throws if the length property of v exceeds maxArray.
+// capLength throws if the length property of v is too large.
 func (vm *VM) capLength(what string, v goja.Value) {
-	obj, ok := v.(*goja.Object)
-	if !ok {
-		return
+	if obj, ok := v.(*goja.Object); ok {
+		vm.capCount(what, orUndefined(obj.Get("length")).ToFloat())
 	}
-	if n := obj.Get("length"); n != nil && n.ToFloat() > maxArray {
-		vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", what, maxArray)})
+}
+
+// capCount throws if n elements are too many for one call of a built-in.
+func (vm *VM) capCount(what string, n float64) {
+	if most := vm.slot.arrayLimit(); n > float64(most) {
+		vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", what, most)})
 	}
 }
 

@@ -6,17 +6,23 @@ import (
 	"time"
 
 	"github.com/dop251/goja"
+	"go.uber.org/zap"
 )
 
 // A call can end while its script still has a pending promise. If the promise is stored in a module variable, the next
 // call would find it pending forever, or rejected because of another client. A VM is therefore reused only if its
-// unfinished work can still complete. Timers can, so they are kept. Any other unfinished work retires the VM, which
-// means that the pool discards it.
+// unfinished work can still complete. Timers can, so they are kept, and so can a response body that fits in memory. Any
+// other unfinished work retires the VM, which means that the pool discards it.
 
 const (
 	// maxKeptTimers and maxKeptIntervals bound the number of timers that finished calls may leave on a VM.
 	maxKeptTimers    = 1000
 	maxKeptIntervals = 16
+	// maxRunaways is how many runaway timers a call survives. The remaining kept timers are then dropped.
+	maxRunaways = 3
+	// maxUnread and unreadWait bound the bytes and the time that an ending call spends on buffering unread bodies.
+	maxUnread  = 1 << 20
+	unreadWait = 25 * time.Millisecond
 )
 
 // Warnings about unfinished work. A pool logs each of them once.
@@ -24,6 +30,7 @@ const (
 	warnCanceled = "a fetch or other operation was canceled because the hook ended first, and its VM was discarded: close or await it, or pass it to ctx.waitUntil"
 	warnTimer    = "a timer outlives its hook, so it runs only when its VM is used again: if it does more than change variables, pass a promise for it to ctx.waitUntil"
 	warnTimerIO  = "a timer that outlived its hook failed or needed a request, and its VM was discarded: clear it, or pass a promise for it to ctx.waitUntil"
+	warnUnread   = "a hook ended without reading a large or slow response, and its VM was discarded: read the body, or call response.body.cancel()"
 	warnTimers   = "too many timers outlived their hooks, and their VM was discarded: clear those that are no longer needed"
 )
 
@@ -51,6 +58,54 @@ func Retire(vm *VM) { vm.retired = true }
 // Leftovers counts the calls that have left timers or promise reactions, which may run during a later call.
 func Leftovers(vm *VM) int { return vm.leftovers }
 
+// Unread is a body that depends on the running call, but that a script may keep in a module variable.
+type Unread interface {
+	// Open reports whether the script can still read the body.
+	Open() bool
+	// Buffer moves the rest of the body to memory, and returns its size. It fails beyond limit bytes or the deadline.
+	Buffer(limit int64, deadline time.Time) (int64, error)
+}
+
+// TrackUnread has b buffered if it is still open when the call ends.
+func TrackUnread(vm *VM, b Unread) {
+	if _, shared := vm.scope.(SharedScope); shared {
+		vm.unread = append(slices.DeleteFunc(vm.unread, func(b Unread) bool { return !b.Open() }), b)
+	}
+}
+
+// bufferUnread keeps the open bodies of an ending call readable, or else retires the VM.
+func (vm *VM) bufferUnread() {
+	room, deadline := min(maxUnread, vm.limits.Body), time.Now().Add(unreadWait)
+	for _, b := range vm.unread {
+		if !vm.retired && b.Open() {
+			n, err := b.Buffer(room, deadline)
+			if room -= n; err != nil {
+				vm.retired, vm.warning = true, warnUnread
+			}
+		}
+	}
+	vm.unread = nil
+}
+
+// survive lets the call continue if a timer of an earlier call, or its continuation, has exceeded the CPU or stack
+// limit. goja has unwound only that code. The VM is retired, because the code may have left variables inconsistent.
+func (r *Run) survive() {
+	vm, timers := r.vm, &r.vm.loop.timers
+	if !vm.foreign || !timers.resumed || vm.runaways == maxRunaways || r.err == nil || r.err.Kind != CPU && r.err.Kind != Stack {
+		return
+	}
+	vm.log.Error("a timer that outlived its hook was stopped", zap.Error(r.err))
+	vm.slot.leave()
+	vm.rt.ClearInterrupt()
+	vm.halt.Store(false)
+	vm.slot.fired, vm.exceeded, vm.dead, vm.foreign = 0, "", false, false
+	vm.retired, vm.warning, r.err, r.done = true, warnTimerIO, nil, false
+	if vm.runaways++; vm.runaways == maxRunaways {
+		timers.kept = nil
+	}
+	vm.slot.enter()
+}
+
 // handOver handles the unfinished work of a call that is ending: it keeps timers for later calls, or marks the VM to be
 // discarded.
 func (r *Run) handOver() {
@@ -65,7 +120,10 @@ func (r *Run) handOver() {
 			vm.warning = warnCanceled
 		}
 	}
-	if vm.reactions > 0 || len(timers.list) > 0 {
+	if vm.unread != nil {
+		vm.bufferUnread()
+	}
+	if vm.reactions > 0 || len(timers.list) > 0 || len(timers.kept) > 0 {
 		vm.reactions = 0
 		vm.leftovers++
 	}

@@ -122,6 +122,10 @@ func (l *loop) next(vm *VM) bool {
 	if !q.due() {
 		return false
 	}
+	if q == &l.timers.kept { // an earlier call's timer has its own CPU limit
+		vm.slot.restart()
+		defer vm.slot.restart()
+	}
 	l.timers.fire(vm, q)
 	return true
 }

@@ -211,7 +211,7 @@ func (p *Pool) Put(vm *VM) {
 // for the interrupt, a script that allocates constantly leaves several times the live heap behind.
 func (e *Engine) discard(vm *VM) {
 	e.dog.remove(&vm.slot)
-	if vm.slot.fired != 0 {
+	if vm.slot.fired != 0 || vm.runaways > 0 {
 		vm.forget()
 		if e.garbage.collect(vm.limits.Heap / 4) {
 			e.dog.reread()

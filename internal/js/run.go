@@ -177,10 +177,10 @@ func (r *Run) turn() {
 		}
 		if vm.streaming {
 			vm.streaming = false
-			vm.slot.leave()
-			vm.slot.enter()
+			vm.slot.restart()
 		}
 		if vm.loop.next(vm) {
+			r.survive()
 			continue
 		}
 		if !vm.loop.outstanding() && !r.done {

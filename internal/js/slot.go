@@ -79,6 +79,12 @@ func (s *slot) measure() (fired Kind) {
 	return s.fired
 }
 
+// restart ends the running stretch and begins another.
+func (s *slot) restart() {
+	s.leave()
+	s.enter()
+}
+
 // resume continues the last stretch.
 func (s *slot) resume() {
 	s.stretch.Store(s.number)

@@ -81,12 +81,17 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 	vm.SetAsyncContext(e.context)
 	vm.foreign, t.resumed = e.foreign, t.resumed || e.foreign
 	_, err := vm.invoke(e.fn, e.args)
-	if vm.foreign = false; err != nil {
-		if e.foreign { // an interval would fail again and again
-			t.clear(e.id)
-		}
+	if err != nil {
 		vm.uncaught(err, "uncaught exception in a timer")
+		if e.foreign {
+			vm.retired, vm.warning = true, warnTimerIO
+		}
 	}
+	if vm.dead { // Run.survive needs vm.foreign, and must not run this interval again
+		t.clear(e.id)
+		return
+	}
+	vm.foreign = false
 }
 
 // arm returns a channel that receives at the given time.

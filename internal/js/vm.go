@@ -31,8 +31,10 @@ type VM struct {
 	foreign bool   // whether a continuation of an earlier call is running
 	token   *callToken
 
-	reactions int // promise reactions of this call that have not run
-	leftovers int // see Leftovers
+	reactions int      // promise reactions of this call that have not run
+	leftovers int      // see Leftovers
+	runaways  int      // see Run.survive
+	unread    []Unread // see TrackUnread
 
 	own       context.Context // derived from ctx on demand, with the time limit
 	cancel    context.CancelCauseFunc

@@ -33,10 +33,23 @@ func (slowTokens) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	select {
 	case <-time.After(20 * time.Millisecond):
-		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(strings.NewReader("token")), ContentLength: -1, Request: r}, nil
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(cancelableBody{strings.NewReader("token"), r}), ContentLength: -1, Request: r}, nil
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
+}
+
+// cancelableBody fails once its request is canceled, like a body from the network.
+type cancelableBody struct {
+	io.Reader
+	request *http.Request
+}
+
+func (b cancelableBody) Read(p []byte) (int, error) {
+	if err := b.request.Context().Err(); err != nil {
+		return 0, err
+	}
+	return b.Reader.Read(p)
 }
 
 // askFunc sends a request whose client hangs up after patience, and returns the body or the error.
@@ -78,7 +91,11 @@ func withFakeTime(t *testing.T, code string, test func(*testing.T, askFunc, *obs
 func TestNoRequestHarmsTheNext(t *testing.T) {
 	const handler = `
 		const endings = {
-			wait: () => token(),
+			wait: (ctx) => token(ctx),
+			async runaway() { setTimeout(function f() { f() }, 5) },
+			async runawayLater() { sleep(2).then(() => sleep(2)).then(function f() { f() }) },
+			async throwingTimer() { setInterval(() => { throw new Error("failed") }, 5) },
+			async abandon(ctx) { token(ctx) },
 			async throw() { token(); throw new Error("failed") },
 			async throwLater() { token(); await sleep(15); throw new Error("failed") },
 			async forget() { token() },
@@ -90,12 +107,16 @@ func TestNoRequestHarmsTheNext(t *testing.T) {
 			async backgroundTimeout(ctx) { ctx.waitUntil(sleep(190).then(token)) },
 		};
 		export const requestHandler = async (ctx) => new Response(await endings[ctx.request().path.slice(1)](ctx));`
-	endings := strings.Fields("wait throw throwLater forget race timeout overflow never background backgroundTimeout")
+	endings := strings.Fields("wait runaway runawayLater throwingTimer abandon throw throwLater forget race timeout overflow never background backgroundTimeout")
 	for name, sharing := range map[string]string{
 		"single flight": `let p; const token = () => (p ??= load().finally(() => { p = undefined }));`,
 		"expiring":      `let p; const token = () => (p ??= load().then((v) => (setTimeout(() => { p = undefined }, 3), v)));`,
 		"backoff":       `let p; const token = () => (p ??= sleep(10).then(() => load()).then((v) => (p = undefined, v)));`,
 		"signal":        `let p; const token = () => (p ??= load({ signal: AbortSignal.timeout(100) }).then((v) => (p = undefined, v)));`,
+		"response":      `let p; const token = async (ctx) => { const r = await (p ??= fetch("http://tokens.test/")); if (ctx) return p = undefined, r.clone().text() };`,
+		"signal event":  `let p; const token = () => (p ??= new Promise((done) => AbortSignal.any([AbortSignal.timeout(10)]).addEventListener("abort", done)).then(() => (p = undefined, "token")));`,
+		"late signal":   `let p; const token = () => { const s = AbortSignal.timeout(250); return p ??= sleep(10).then(() => (s.throwIfAborted(), p = undefined, "token")) };`,
+		"jobs":          `const jobs = []; let id; const token = (ctx) => new Promise((done) => { jobs.push(() => (ctx?.request().path, done("token"))); id ??= setInterval(() => jobs.shift()?.(), 8) });`,
 		"queue":         `let tail = Promise.resolve(); const token = () => (tail = tail.then(() => load()));`,
 		"lock":          `let busy; const token = async () => { while (busy) await sleep(2); busy = true; try { await sleep(7); return await load() } finally { busy = false } };`,
 		"batch":         `const all = []; const token = () => new Promise((done) => { if (all.push(done) === 1) setTimeout(() => { const p = load(); all.splice(0).forEach((f) => f(p)) }, 10) });`,
@@ -135,8 +156,11 @@ func TestTimersOutliveHooks(t *testing.T) {
 		"cleared":         {first: `p = setTimeout(() => { v = "ran" }, 60)`, second: `clearTimeout(p); await sleep(30)`, want: "old", warning: kept},
 		"interval":        {first: `v = 0; setInterval(() => v++, 10)`, second: `await sleep(15)`, want: "2", warning: kept},
 		"signal":          {first: `p = AbortSignal.timeout(10)`, second: `v = p.reason.name`, want: "TimeoutError"},
+		"signal handler":  {first: `AbortSignal.timeout(10).onabort = () => { v = "ran" }`, want: "ran", warning: kept},
+		"signal unheard":  {first: `p = AbortSignal.timeout(10); p.addEventListener("abort", load); p.removeEventListener("abort", load)`, want: "old"},
 		"fetch":           {first: `setTimeout(() => { v = load() }, 10)`, want: "new", warning: discarded},
 		"overflow":        {first: `setTimeout(function f() { f() }, 10)`, want: "new", warning: discarded},
+		"unread response": {first: `p = await fetch("http://tokens.test/")`, second: `v = await p.text()`, want: "token"},
 		"many":            {first: `for (let i = 0; i < 1001; i++) setTimeout(() => {}, 99)`, want: "new", warning: "too many timers"},
 		"many intervals":  {first: `for (let i = 0; i < 17; i++) setInterval(() => {}, 99)`, want: "new", warning: "too many timers"},
 		"another request": {first: `const { send } = ctx; p = sleep(60).then(async () => { await load(); await sleep(1); send("secret") })`, second: `v = await p.catch((e) => e.message)`, want: "request is finished", warning: kept},
@@ -167,6 +191,7 @@ func TestWhatRequestsLeave(t *testing.T) {
 		"aborted fetch":   {`const c = new AbortController(); load({ signal: c.signal }).catch((e) => { v = e.name }); c.abort()`, ``, "AbortError"},
 		"canceled stream": {`for await (const _ of (await events()).body.pipeThrough(new TextDecoderStream())) break`, ``, "old"},
 		"unread response": {`p = await events()`, `await p?.clone().text()`, "new"},
+		"saved method":    {`setInterval(leak, 3)`, `await sleep(5)`, finished},
 		"continuation":    {`new Promise((go) => { p = go }).then(async () => { await sleep(1); leak() })`, `p(); await sleep(5)`, finished},
 		"thenable":        {`sleep(3).then(() => ({ then: leak }))`, `await sleep(5)`, finished},
 		"earlier Host":    {`const { headers } = request; p = sleep(3).then(() => events({ headers }))`, `v = (await p).headers.get("Got") === "example.com"`, "false"},
@@ -179,9 +204,6 @@ func TestWhatRequestsLeave(t *testing.T) {
 					return new Response(String(v)) } }`, tt.first, tt.second)
 			withFakeTime(t, code, func(t *testing.T, ask askFunc, _ *observer.ObservedLogs) {
 				ask("/first", 10*time.Millisecond)
-				if name == "unread response" { // only a failed read shows that a variable has kept it
-					ask("/second", time.Hour)
-				}
 				if got := ask("/second", time.Hour); got != tt.want {
 					t.Errorf("got %q, want %q", got, tt.want)
 				}

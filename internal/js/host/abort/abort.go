@@ -21,6 +21,10 @@ var script = native.NewScript("AbortSignal", code, native.Needs(
 		js.SetCallTimeout(vm, native.Callback(vm, "setTimeout", call.Argument(0)), call.Argument(1))
 		return goja.Undefined()
 	}),
+	native.Function("retire", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
+		js.Retire(vm)
+		return goja.Undefined()
+	}),
 	native.Function("exception", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		return domexception.New(vm, call.Argument(0).String(), call.Argument(1).String())
 	}),

@@ -57,6 +57,8 @@
 	class EventTarget {
 		#listeners = [];
 
+		static hasListener(target, type) { return target.#listeners.some((l) => l.type === type); }
+
 		addEventListener(type, listener, options) {
 			if (listener == null) return;
 			if (typeof listener !== "function" && typeof listener !== "object") throw new TypeError("addEventListener: expected a function");
@@ -80,6 +82,8 @@
 
 		get [Symbol.toStringTag]() { return "EventTarget"; }
 	}
+	const hasListener = EventTarget.hasListener;
+	delete EventTarget.hasListener;
 
 	const secret = {};
 
@@ -89,7 +93,8 @@
 		#steps = []; // { call, run, over }: what else is to be done, by the call that wants it
 		#room = 16; // how many steps there may be before those that are over are dropped
 		#timeout; // { call, due, expire }: its timer ends with the call, so later ones read the clock
-		onabort = null;
+		#alarm; // a timer that outlives the call, while listeners wait for the timeout
+		#onabort = null;
 
 		constructor(key) {
 			if (key !== secret) throw new TypeError("Illegal constructor");
@@ -118,6 +123,8 @@
 			const aborted = all.find((s) => s.aborted);
 			if (aborted) abort(signal, aborted.reason);
 			else for (const s of all) listen(s, (reason) => abort(signal, reason));
+			const [first] = all.filter((s) => s.#timeout?.call > 1).sort((a, b) => a.#timeout.due - b.#timeout.due);
+			if (first) signal.#timeout = { ...first.#timeout, expire() { first.#timeout.expire(); abort(signal, first.#reason); } };
 			return signal;
 		}
 
@@ -128,6 +135,7 @@
 					if (signal.#aborted) return;
 					signal.#aborted = true;
 					signal.#reason = reason;
+					signal.#watch();
 					for (const { call, run, over } of signal.#steps.splice(0)) if (call === host.call() && !over()) run(reason);
 					signal.dispatchEvent(new Event("abort"));
 				},
@@ -145,12 +153,28 @@
 			};
 		}
 
+		#watch() {
+			if (!(this.#timeout?.call > 1)) return;
+			if (!this.#aborted && (this.#onabort || hasListener(this, "abort"))) {
+				this.#alarm ??= setTimeout(this.#timeout.expire, this.#timeout.due - Date.now() + 1);
+			} else {
+				clearTimeout(this.#alarm);
+				this.#alarm = undefined;
+			}
+		}
+
+		addEventListener(type, listener, options) { super.addEventListener(type, listener, options); this.#watch(); }
+		removeEventListener(type, listener) { super.removeEventListener(type, listener); this.#watch(); }
+		get onabort() { return this.#onabort; }
+		set onabort(handler) { this.#onabort = handler; this.#watch(); }
+
 		get aborted() {
 			const timeout = this.#timeout;
 			if (timeout?.call > 1 && !this.#aborted && timeout.call !== host.call()) { // call 1 is the top level
 				timeout.call = host.call() || timeout.call;
 				if (Date.now() >= timeout.due) timeout.expire();
 				else host.setTimeout(timeout.expire, timeout.due - Date.now());
+				if (this.#aborted && !host.call()) host.retire(); // leftover work may have timed out only because it ran late
 			}
 			return this.#aborted;
 		}

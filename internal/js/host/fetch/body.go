@@ -159,6 +159,7 @@ func (b *body) size() int64 {
 // reader returns a reader of the content, for use on any goroutine.
 func (b *body) reader() io.ReadCloser {
 	if b.src != nil {
+		b.src.sent = true
 		return b.src
 	}
 	return content{bytes.NewReader(b.data), b.data}

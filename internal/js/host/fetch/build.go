@@ -33,7 +33,7 @@ func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 	case b.stream != nil:
 		req.Body, req.ContentLength = r.c.pipe(x, b), b.size()
 	case b.src != nil:
-		req.Body, req.ContentLength = b.src, b.size()
+		req.Body, req.ContentLength = b.reader(), b.size()
 	default:
 		req.GetBody = func() (io.ReadCloser, error) { return b.reader(), nil } // for redirects
 		req.Body, req.ContentLength = b.reader(), b.size()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
@@ -82,6 +83,7 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 	case r.status == http.StatusSwitchingProtocols: // leave the connection open for AnswerOf to take
 	case resp.Body != http.NoBody:
 		r.body = &body{src: decoded(x)}
+		js.TrackUnread(c.vm, r.body.src)
 	default:
 		x.end()
 	}

@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -98,6 +99,7 @@ type source struct {
 	x     *exchange // nil for an incoming request
 	over  error     // the error for buffering a body that is too large; may be nil
 	coded bool      // the content is in an unsupported coding
+	sent  bool      // the source is the body of an outgoing request or response, which another goroutine reads
 	err   error     // the error that ended reading
 }
 
@@ -122,6 +124,17 @@ func (s *source) Close() error {
 		s.x.end()
 	}
 	return nil
+}
+
+// Open implements [js.Unread] for a fetched response.
+func (s *source) Open() bool { return !s.sent && s.x.ctx.Err() == nil }
+
+// Buffer implements [js.Unread] for a fetched response.
+func (s *source) Buffer(limit int64, deadline time.Time) (int64, error) {
+	defer time.AfterFunc(time.Until(deadline), func() { s.x.cancel(nil) }).Stop()
+	data, err := s.all(limit, nil)
+	s.r, s.err = bytes.NewReader(data), err
+	return int64(len(data)), err
 }
 
 // all reads the source to its end.
