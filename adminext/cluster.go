@@ -72,19 +72,23 @@ func (c *call) fullStatus() (Status, error) {
 	return status, nil
 }
 
+type snapshotResult struct {
+	Applied uint64 `json:"applied"`
+}
+
 func clusterSnapshot(c *call) (*reply, error) {
 	if err := c.app.Snapshot(c.r.Context()); err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, struct {
-		Applied uint64 `json:"applied"`
-	}{c.db.Applied()}, nil), nil
+	return dataReply(http.StatusOK, snapshotResult{c.db.Applied()}, nil), nil
+}
+
+type joinRequest struct {
+	Addresses []string `json:"addresses"`
 }
 
 func clusterJoin(c *call) (*reply, error) {
-	var request struct {
-		Addresses []string `json:"addresses"`
-	}
+	var request joinRequest
 	if err := c.readRequest(&request); err != nil {
 		return nil, err
 	}
@@ -103,10 +107,12 @@ func clusterLeave(c *call) (*reply, error) {
 	return c.done(c.app.Operations().Leave(c.r.Context()))
 }
 
+type transferRequest struct {
+	ID string `json:"id"`
+}
+
 func clusterTransfer(c *call) (*reply, error) {
-	var request struct {
-		ID string `json:"id"`
-	}
+	var request transferRequest
 	if err := c.readRequest(&request); err != nil {
 		return nil, err
 	}
@@ -147,11 +153,13 @@ func (c *call) awaitLeader() {
 	}
 }
 
+type recoverRequest struct {
+	Yes       bool   `json:"yes"`
+	LastIndex uint64 `json:"lastIndex"`
+}
+
 func clusterRecover(c *call) (*reply, error) {
-	var request struct {
-		Yes       bool   `json:"yes"`
-		LastIndex uint64 `json:"lastIndex"`
-	}
+	var request recoverRequest
 	if err := c.readRequest(&request); err != nil {
 		return nil, err
 	}

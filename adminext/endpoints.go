@@ -21,7 +21,15 @@ type Need struct {
 
 // Needs returns the permission required by each of the [Endpoints].
 func Needs() map[string]Need {
-	paths := [][]string{{"cluster", "members", "{id}"}, {"history", "{index}"}, {"history", "{index}", "revert"}}
+	all := map[string]Need{}
+	for name, e := range endpoints() {
+		all[name] = needed[e.need]
+	}
+	return all
+}
+
+func endpoints() map[string]endpoint {
+	paths := [][]string{{"cluster", "members", "{id}"}, {"history", "{index}"}, {"history", "{index}", "revert"}, {"schema", "resources"}, {"schema", "openapi"}}
 	for _, p := range nodePaths {
 		paths = append(paths, p.path)
 	}
@@ -37,14 +45,14 @@ func Needs() map[string]Need {
 		}
 		paths = append(paths, append(slices.Clone(path), healthSegment), append(slices.Clone(path), usageSegment), append(path, "status"))
 	}
-	all := map[string]Need{}
+	all := map[string]endpoint{}
 	for _, path := range paths {
 		found, err := new(call).methodsOf(path)
 		if err != nil {
 			continue // the path does not exist for this kind
 		}
 		for method, e := range found {
-			all[method+" /"+strings.Join(append([]string{prefix}, path...), "/")] = needed[e.need]
+			all[method+" /"+strings.Join(append([]string{prefix}, path...), "/")] = e
 		}
 	}
 	return all

@@ -244,6 +244,10 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 		}
 	}
 	switch {
+	case has(segments, "schema", "resources"):
+		return methods{http.MethodGet: {run: resourceSchema, alive: true, need: reads}}, nil
+	case has(segments, "schema", "openapi"): // in nodePaths, this would be an initialization cycle
+		return methods{http.MethodGet: {run: openAPI, alive: true, need: reads}}, nil
 	case memberPath(segments):
 		c.key = segments[2:]
 		return methods{http.MethodDelete: {run: deleteMember, need: administrates}}, nil

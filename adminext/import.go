@@ -44,6 +44,11 @@ type converted struct {
 	warnings []string
 }
 
+type importResult struct {
+	adminapi.Applied
+	Format string `json:"format"`
+}
+
 // importFile atomically creates the resources in an uploaded file. It never replaces existing resources, except for
 // namespaces. Only dgate-cli import can merge a file with existing routes while keeping their guards.
 func importFile(c *call) (*reply, error) {
@@ -75,10 +80,7 @@ func importFile(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, struct {
-		adminapi.Applied
-		Format string `json:"format"`
-	}{body, found.format}, append(append(warnings, found.warnings...), more...)), nil
+	return dataReply(http.StatusOK, importResult{body, found.format}, append(append(warnings, found.warnings...), more...)), nil
 }
 
 func (c *call) readUpload() (file upload, warnings []string, err error) {

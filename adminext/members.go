@@ -46,11 +46,13 @@ func clusterMembers(c *call) (*reply, error) {
 	return listReply(http.StatusOK, members, nil), nil
 }
 
+type removeRequest struct {
+	ID    string `json:"id"`
+	Force bool   `json:"force"`
+}
+
 func clusterRemove(c *call) (*reply, error) {
-	var request struct {
-		ID    string `json:"id"`
-		Force bool   `json:"force"`
-	}
+	var request removeRequest
 	if err := c.readRequest(&request); err != nil {
 		return nil, err
 	}

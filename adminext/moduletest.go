@@ -59,6 +59,13 @@ type ModuleLine struct {
 	Text   string `json:"text"`
 }
 
+type moduleTestRequest struct {
+	Module     json.RawMessage `json:"module"`
+	Request    explain.Request `json:"request"`
+	Upstream   string          `json:"upstream"`
+	SkipGuards bool            `json:"skipGuards"`
+}
+
 // testModule runs a module that is not stored. It changes nothing, but executes code, so it requires permission to
 // store modules.
 func testModule(c *call) (*reply, error) {
@@ -67,12 +74,7 @@ func testModule(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	var asked struct {
-		Module     json.RawMessage `json:"module"`
-		Request    explain.Request `json:"request"`
-		Upstream   string          `json:"upstream"`
-		SkipGuards bool            `json:"skipGuards"`
-	}
+	var asked moduleTestRequest
 	if err := json.Unmarshal(data, &asked); err != nil || asked.Module == nil {
 		return nil, &resource.Error{Code: resource.BadRequest, Message: `the body must have a module and a request, as in {"module":{"name":"hello","payload":"…"},"request":{"method":"GET","url":"/hello"}}`, Err: err}
 	}

@@ -186,15 +186,17 @@ func (c *call) notReady(err error) *reply {
 // leaderAddress returns the leader's address, or its ID if it has none.
 func (s Status) leaderAddress() string { return cmp.Or(s.LeaderAddress, s.Leader) }
 
+type changelogBody struct {
+	Count  uint64 `json:"count"`
+	Hash   string `json:"hash"`
+	Latest string `json:"latest"`
+}
+
 // changelog responds with the number of changes so far, without an envelope.
 func changelog(c *call) (*reply, error) {
 	log := c.db.Changelog()
 	c.index = log.Index
-	return jsonReply(http.StatusOK, struct {
-		Count  uint64 `json:"count"`
-		Hash   string `json:"hash"`
-		Latest string `json:"latest"`
-	}{log.Count, log.Hash, log.Latest}), nil
+	return jsonReply(http.StatusOK, changelogBody{log.Count, log.Hash, log.Latest}), nil
 }
 
 // auditRoutes lists routes with their guards, in one namespace or in all that the caller may read.

@@ -39,11 +39,13 @@ func schedules(c *call) (*reply, error) {
 	return dataReply(http.StatusOK, seen, nil), nil
 }
 
+type runRequest struct {
+	Namespace string `json:"namespace"`
+	Module    string `json:"module"`
+}
+
 func runScheduled(c *call) (*reply, error) {
-	asked := struct {
-		Namespace string `json:"namespace"`
-		Module    string `json:"module"`
-	}{Namespace: c.app.DefaultNamespace()}
+	asked := runRequest{Namespace: c.app.DefaultNamespace()}
 	if err := c.readRequest(&asked); err != nil {
 		return nil, err
 	}

@@ -30,6 +30,10 @@ func remote(r *http.Request) bool {
 	return site || r.TLS != nil
 }
 
+type joinToken struct {
+	Token string `json:"token"`
+}
+
 // clusterToken responds with the join token, which is a secret.
 func clusterToken(c *call) (*reply, error) {
 	token, err := c.app.Operations().Token(c.r.Context())
@@ -37,9 +41,7 @@ func clusterToken(c *call) (*reply, error) {
 		return nil, withConflictStatus(err)
 	}
 	c.audit("showing the join token")
-	rep := dataReply(http.StatusOK, struct {
-		Token string `json:"token"`
-	}{token}, nil)
+	rep := dataReply(http.StatusOK, joinToken{token}, nil)
 	rep.header.Set("Cache-Control", "no-store")
 	return rep, nil
 }

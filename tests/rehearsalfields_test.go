@@ -14,11 +14,9 @@ import (
 
 // harmlessFields says why a rehearsal need not see the change of a field.
 var harmlessFields = map[string]string{
-	"route.namespace":    "another value is another route, which other hosts reach",
-	"service.namespace":  "another value is another service",
-	"service.name":       "another value is another service; see route.service",
-	"jwt.shared_secret":  "resources cannot set it",
-	"key-auth.namespace": "resources cannot set it",
+	"route.namespace":   "another value is another route, which other hosts reach",
+	"service.namespace": "another value is another service",
+	"service.name":      "another value is another service; see route.service",
 }
 
 // fieldEdit sets a field to a value. base has the other fields, and may have an earlier value at its end.

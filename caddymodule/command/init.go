@@ -12,10 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 	"github.com/dgate-io/caddy-dgate/types"
 )
 
-// template holds the files of a new project, except for this version's type declarations.
+// template holds the files of a new project, except for this version's type declarations and schema.
 //
 //go:embed template
 var template embed.FS
@@ -29,13 +30,13 @@ const ignored = hidden + "/\nnode_modules/\n.env\n"
 // initCommand creates a working project.
 func initCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "init <folder>", Short: "Create a project with a module, a route and a test", GroupID: cli.GroupAuthors,
-		Long: "Create a project in a folder: a module, its route, a test, type declarations, a\n" +
-			"Caddyfile and a .gitignore. Keeps an existing .gitignore, and writes nothing if\none of the other files already exists.",
+		Use: "init <directory>", Short: "Create a project with a module, a route and a test", GroupID: cli.GroupAuthors,
+		Long: "Create a project in a directory: a module, its route, a test, type declarations, a\n" +
+			"schema for editors, a Caddyfile and a .gitignore. Keeps an existing .gitignore, and\nwrites nothing if one of the other files already exists.",
 		Example: "  caddy dgate init shop",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return errors.New("init takes a folder, as in init shop; use . for the current one")
+				return errors.New("init takes a directory, as in init shop; use . for the current one")
 			}
 			return nil
 		},
@@ -71,6 +72,9 @@ func next(dir string) string {
 // writeProject writes all files, or none if any of them exists.
 func writeProject(dir string) (names []string, err error) {
 	files := map[string][]byte{declarations: []byte(types.Declarations)}
+	if files[schemas.FileName], err = schemas.File(); err != nil {
+		return nil, err
+	}
 	entries, err := template.ReadDir("template")
 	if err != nil {
 		return nil, err
@@ -81,7 +85,7 @@ func writeProject(dir string) (names []string, err error) {
 		}
 		names = append(names, entry.Name())
 	}
-	names = append(names, declarations)
+	names = append(names, declarations, schemas.FileName)
 	var there []string
 	for _, name := range names {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
@@ -89,7 +93,7 @@ func writeProject(dir string) (names []string, err error) {
 		}
 	}
 	if len(there) > 0 {
-		return nil, fmt.Errorf("%s already contains %s, so nothing was written; choose another folder", dir, strings.Join(there, ", "))
+		return nil, fmt.Errorf("%s already contains %s, so nothing was written; choose another directory", dir, strings.Join(there, ", "))
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil { //nolint:gosec // the umask is the user's
 		return nil, err

@@ -89,7 +89,7 @@ func suggestion(unused, allowed []string) string {
 	if len(allowed) == 0 {
 		return ""
 	}
-	return resource.Hint(unused[0], "the keys are", allowed)
+	return resource.FieldHint(unused[0], "the keys are", allowed)
 }
 
 // require reports the fields that are missing.

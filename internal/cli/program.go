@@ -231,7 +231,7 @@ func (s *session) nodeCommands() []*cobra.Command {
 	status := s.statusCommand()
 	changelog := s.nodeCommand("changelog", "Show the change count and a state hash for comparing nodes", http.MethodGet, "changelog")
 	status.GroupID, changelog.GroupID = groupNode, groupNode
-	return []*cobra.Command{status, s.explainCommand(), s.auditCommand(), s.clusterCommand(), s.policyCommand(), s.scheduleCommand(), s.statsCommand(), s.usageReportCommand(), s.tailCommand(), s.consoleCommand(), changelog, s.typesCommand()}
+	return []*cobra.Command{status, s.explainCommand(), s.auditCommand(), s.clusterCommand(), s.policyCommand(), s.scheduleCommand(), s.statsCommand(), s.usageReportCommand(), s.tailCommand(), s.consoleCommand(), changelog, s.typesCommand(), s.schemaCommand()}
 }
 
 // nodeCommand prints the answer to a request without a body.

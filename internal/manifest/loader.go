@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
@@ -52,7 +53,7 @@ func (l *loader) open(file string) ([]byte, error) {
 }
 
 // ofTools are files that a folder of modules has for others.
-var ofTools = [...]string{"package.json", "package-lock.json", "tsconfig.json"}
+var ofTools = [...]string{"package.json", "package-lock.json", "tsconfig.json", schemas.FileName}
 
 func (l *loader) load(f file) {
 	data, err := l.open(f.name)
@@ -148,7 +149,7 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 	if fields, ok = l.expand(kind, node, fields); !ok {
 		return
 	}
-	obj, err := resource.Decode(kind, object(fields), resource.Strict)
+	obj, err := resource.Decode(kind, object(fields), resource.InFile)
 	if err == nil {
 		if m, ok := obj.(*resource.Module); ok && src.path != "" {
 			m.Payload = src.code

@@ -17,7 +17,7 @@ var apiKeyKind = Kind{
 
 // APIKey is a key of a consumer. Its fields are described by their help tags.
 type APIKey struct {
-	Name      string   `json:"name" dgate:"required,alias=id" help:"Name of the key; not secret. Generated keys include it: dgate_<name>_…"`
+	Name      string   `json:"name" dgate:"required,alias=id" help:"Name of the key, such as acme-prod: unique in the namespace, and not secret. Generated keys include it: dgate_<name>_…"`
 	Namespace string   `json:"namespace" dgate:"default=default" help:"Namespace of the key and its consumer."`
 	Consumer  string   `json:"consumer" dgate:"required" help:"Consumer that the key authenticates."`
 	Hash      string   `json:"hash,omitempty" help:"SHA-256 of the key, as 64 hexadecimal digits. Required unless value is given."`

@@ -22,6 +22,8 @@ const (
 	Lenient Mode = iota
 	// Strict refuses unknown fields and names the nearest known one.
 	Strict
+	// InFile is Strict for resource files. Its hints include payloadFile.
+	InFile
 )
 
 // Decode reads a resource of kind from JSON. It reports every field that has the wrong type and,
@@ -43,8 +45,8 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	for _, m := range members {
 		field := kind.field(m.name, mode)
 		switch {
-		case field == nil && mode == Strict && !isMeta(m.name):
-			errs = append(errs, Invalid(m.name, "", "is not a field of %s%s", kind.Name, suggest(kind, m.name)))
+		case field == nil && mode != Lenient && !isMeta(m.name):
+			errs = append(errs, Invalid(m.name, "", "is not a field of %s%s", kind.Name, suggest(kind, m.name, mode)))
 			unknown = true
 			continue
 		case field == nil:

@@ -37,7 +37,7 @@ func (s *Service) checkProxy() []error {
 	if err := dec.Decode(&v); err != nil {
 		return one("proxy", "must be JSON: %s", err)
 	}
-	if errs := proxyShape("proxy", v); len(errs) > 0 {
+	if errs := proxyShape.check("proxy", v); len(errs) > 0 {
 		return errs
 	}
 	m, _ := v.(map[string]any)
@@ -97,7 +97,7 @@ func overTLS(raw string) bool {
 //nolint:gochecknoglobals // a table
 var proxyShape = object(map[string]shape{
 	"load_balancing": object(map[string]shape{
-		"selection_policy": policy,
+		"selection_policy": policy(),
 		"retries":          whole(0, MaxRetries),
 		"try_duration":     span(0),
 		"try_interval":     span(time.Millisecond),
@@ -178,21 +178,23 @@ var proxyShape = object(map[string]shape{
 
 // policy is a selection policy, perhaps with one that stands in for it. It has no secret for the
 // cookie: services are stored and answered in clear.
-func policy(at string, v any) []error {
+func policy() shape {
+	fallback := shape{jsonSchema{"type": "object"}, func(at string, v any) []error { return policy().check(at, v) }}
 	none := object(nil)
 	return kindOf("policy", map[string]shape{
 		"random": none, "least_conn": none, "round_robin": none, "first": none,
 		"ip_hash": none, "client_ip_hash": none, "uri_hash": none,
 		"random_choose":        object(map[string]shape{"choose": whole(2, MaxURLs)}),
 		"weighted_round_robin": object(map[string]shape{"weights": list(whole(0, math.MaxInt16))}),
-		"query":                object(map[string]shape{"key": text(plain), "fallback": policy}),
-		"header":               object(map[string]shape{"field": text(token), "fallback": policy}),
-		"cookie":               object(map[string]shape{"name": text(token), "max_age": span(0), "fallback": policy}),
-	})(at, v)
+		"query":                object(map[string]shape{"key": text(plain), "fallback": fallback}),
+		"header":               object(map[string]shape{"field": text(token), "fallback": fallback}),
+		"cookie":               object(map[string]shape{"name": text(token), "max_age": span(0), "fallback": fallback}),
+	})
 }
 
 //nolint:gochecknoglobals // tables
 var (
+	truth        = shape{jsonSchema{"type": "boolean"}, checkBoolean}
 	statusCode   = whole(1, 599) // 1 to 5 stand for whole classes
 	headerValues = byName(token, list(text(plain)))
 

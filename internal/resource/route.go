@@ -33,12 +33,12 @@ const MaxWhen = 4096
 type Route struct {
 	Name         string          `json:"name" dgate:"required" help:"Name of the route."`
 	Hosts        []string        `json:"hosts,omitempty" dgate:"level=12" help:"Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace."`
-	Paths        []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*."`
+	Paths        []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*. The pattern / matches only the root; /* matches every path."`
 	Methods      []string        `json:"methods" dgate:"default=*" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
 	When         string          `json:"when,omitempty" dgate:"level=12" label:"Condition" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
 	Public       bool            `json:"public,omitempty" dgate:"level=14" help:"The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none."`
 	PreserveHost bool            `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's."`
-	StripPath    bool            `json:"stripPath" help:"Remove the matched part of the path before proxying."`
+	StripPath    bool            `json:"stripPath" help:"Send upstream only the part of the path that * matched."`
 	Rewrite      string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
 	Service      string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
 	Namespace    string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`

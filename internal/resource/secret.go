@@ -30,7 +30,7 @@ const Redacted = "**redacted**"
 type Secret struct {
 	Name      string   `json:"name" dgate:"required" help:"Name of the secret."`
 	Namespace string   `json:"namespace" dgate:"default=default" help:"Namespace of the secret."`
-	Data      string   `json:"data" dgate:"required,secret" label:"Value" help:"The value, up to 64 KiB. Returned as **redacted**; sending that back keeps the stored value."`
+	Data      string   `json:"data" dgate:"required,secret" help:"The value, up to 64 KiB. Returned as **redacted**; sending that back keeps the stored value."`
 	Tags      []string `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Meta      `json:"-"`
 }

@@ -31,7 +31,7 @@ type Service struct {
 	Name               string          `json:"name" dgate:"required" help:"Name of the service."`
 	URLs               []string        `json:"urls" dgate:"required" help:"Upstreams, absolute URLs with scheme http, https, h2c, ws or wss. Several are used round robin."`
 	Namespace          string          `json:"namespace" dgate:"default=default" help:"Namespace of the service."`
-	Retries            int             `json:"retries" dgate:"default=3" help:"Number of retries. Connection errors try each URL at most once; other errors are retried for GET, HEAD and OPTIONS, and for PUT and DELETE without a body."`
+	Retries            int             `json:"retries" dgate:"default=3" help:"Number of retries. Connection errors try each URL at most once; other errors are retried only for GET, HEAD, OPTIONS, PUT and DELETE requests without a body."`
 	RetryTimeout       Duration        `json:"retryTimeout" label:"Retry delay" help:"Delay between attempts."`
 	ConnectTimeout     Duration        `json:"connectTimeout" help:"Timeout for connecting to an upstream, and for the TLS handshake; 0 means 3s."`
 	RequestTimeout     Duration        `json:"requestTimeout" help:"Timeout for receiving the response headers, per attempt; 0 means no limit."`

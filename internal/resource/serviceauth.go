@@ -124,7 +124,6 @@ const maxCredentialSize = 1 << 10
 // checkAuth validates `credential` and `clientCertificate`. Errors do not quote them: a user may have put the value
 // where its name belongs.
 func (s *Service) checkAuth() (errs []error) {
-	const notAName = "must be the name of a secret, not its value"
 	switch {
 	case s.ClientCertificate == "":
 	case checkName("", s.ClientCertificate) != nil:
@@ -142,15 +141,21 @@ func (s *Service) checkAuth() (errs []error) {
 	if _, ok := members["secret"]; !ok {
 		errs = append(errs, one("credential.secret", "is required")...)
 	}
-	return append(errs, object(map[string]shape{
+	return append(errs, credentialShape().check("credential", members)...)
+}
+
+const notAName = "must be the name of a secret, not its value"
+
+func credentialShape() shape {
+	return object(map[string]shape{
 		"header": text(credentialHeader),
-		"secret": func(at string, v any) []error {
+		"secret": {jsonSchema{"type": "string"}, func(at string, v any) []error {
 			if name, _ := v.(string); checkName("", name) != nil {
 				return one(at, notAName)
 			}
 			return nil
-		},
-	})("credential", members)...)
+		}},
+	})
 }
 
 // credentialHeader accepts the name of a header that reaches the upstream unchanged.

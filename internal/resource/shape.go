@@ -10,41 +10,62 @@ import (
 	"time"
 )
 
-// shape says what some JSON must look like. It is given the path of the value and the value as
-// encoding/json decodes it, with numbers as [json.Number], and reports every mistake.
-type shape func(at string, v any) []error
+// shape says what some JSON must look like.
+type shape struct {
+	// schema accepts everything that check does, and perhaps more.
+	schema jsonSchema
+	// check reports all errors in a value at a path. Numbers are of type [json.Number].
+	check func(at string, v any) []error
+}
+
+type jsonSchema = map[string]any
+
+func (s shape) properties() jsonSchema { return s.schema["properties"].(jsonSchema) }
+
+// FieldSchema returns the JSON Schema of a field that is an object with known members, or nil. Do not modify it.
+func (k *Kind) FieldSchema(field string) map[string]any {
+	return map[string]shape{"service.proxy": proxyShape, "service.credential": credentialShape()}[k.Name+"."+field].schema
+}
 
 // one makes a list of one mistake.
 func one(at, format string, args ...any) []error { return []error{Invalid(at, "", format, args...)} }
 
 // object has members that are known, of which none is required.
 func object(members map[string]shape) shape {
-	return func(at string, v any) []error {
+	properties := jsonSchema{}
+	for name, member := range members {
+		properties[name] = member.schema
+	}
+	return shape{jsonSchema{"type": "object", "properties": properties, "additionalProperties": false}, func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
 			return one(at, "must be an object")
 		}
 		var errs []error
 		for _, name := range sorted(m) {
-			if member := members[name]; member != nil {
+			if member := members[name].check; member != nil {
 				errs = append(errs, member(at+selector(name), m[name])...)
 			} else {
 				errs = append(errs, Invalid(at+selector(name), "", "is not a field of %s%s", at, Hint(name, "available:", sorted(members))))
 			}
 		}
 		return errs
-	}
+	}}
 }
 
 // kindOf is an object whose member by the name tag says which other members it has.
 func kindOf(tag string, kinds map[string]shape) shape {
-	return func(at string, v any) []error {
+	properties := jsonSchema{tag: word(sorted(kinds)...).schema}
+	for _, kind := range kinds {
+		maps.Copy(properties, kind.properties())
+	}
+	return shape{jsonSchema{"type": "object", "properties": properties, "additionalProperties": false, "required": []string{tag}}, func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
 			return one(at, "must be an object")
 		}
 		name, ok := m[tag].(string)
-		if kinds[name] == nil {
+		if kinds[name].check == nil {
 			if !ok {
 				return one(at+"."+tag, "is required; available: %s", strings.Join(sorted(kinds), ", "))
 			}
@@ -52,8 +73,8 @@ func kindOf(tag string, kinds map[string]shape) shape {
 		}
 		rest := maps.Clone(m)
 		delete(rest, tag)
-		return kinds[name](at, rest)
-	}
+		return kinds[name].check(at, rest)
+	}}
 }
 
 // sorted lists the keys of a map.
@@ -63,22 +84,22 @@ func sorted[V any](m map[string]V) []string {
 
 // list has elements of one shape.
 func list(each shape) shape {
-	return func(at string, v any) []error {
+	return shape{jsonSchema{"type": "array", "items": each.schema}, func(at string, v any) []error {
 		values, ok := v.([]any)
 		if !ok {
 			return one(at, "must be a list")
 		}
 		var errs []error
 		for i, value := range values {
-			errs = append(errs, each(index(at, i), value)...)
+			errs = append(errs, each.check(index(at, i), value)...)
 		}
 		return errs
-	}
+	}}
 }
 
 // byName is an object whose members are named freely, within what name allows.
 func byName(name func(string) string, each shape) shape {
-	return func(at string, v any) []error {
+	return shape{jsonSchema{"type": "object", "additionalProperties": each.schema}, func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
 			return one(at, "must be an object")
@@ -89,15 +110,15 @@ func byName(name func(string) string, each shape) shape {
 				errs = append(errs, one(at+selector(key), "%s", problem)...)
 				continue
 			}
-			errs = append(errs, each(at+selector(key), m[key])...)
+			errs = append(errs, each.check(at+selector(key), m[key])...)
 		}
 		return errs
-	}
+	}}
 }
 
 // text is a string that fits, which is to say what is wrong with it.
 func text(fits func(string) string) shape {
-	return func(at string, v any) []error {
+	return shape{jsonSchema{"type": "string"}, func(at string, v any) []error {
 		s, ok := v.(string)
 		if !ok {
 			return one(at, "must be a string")
@@ -106,21 +127,22 @@ func text(fits func(string) string) shape {
 			return []error{Invalid(at, s, "%s", problem)}
 		}
 		return nil
-	}
+	}}
 }
 
 // word is one of some strings.
 func word(words ...string) shape {
-	return text(func(s string) string {
+	choice := text(func(s string) string {
 		if !slices.Contains(words, s) {
 			return "must be " + strings.Join(words, " or ")
 		}
 		return ""
 	})
+	choice.schema["enum"] = words
+	return choice
 }
 
-// truth is a boolean.
-func truth(at string, v any) []error {
+func checkBoolean(at string, v any) []error {
 	if _, ok := v.(bool); !ok {
 		return one(at, "must be true or false")
 	}
@@ -129,7 +151,7 @@ func truth(at string, v any) []error {
 
 // whole is an integer.
 func whole(low, high int64) shape {
-	return func(at string, v any) []error {
+	return shape{jsonSchema{"type": "integer", "minimum": low, "maximum": high}, func(at string, v any) []error {
 		number, ok := v.(json.Number)
 		n, err := strconv.ParseInt(number.String(), 10, 64)
 		if !ok || err != nil {
@@ -139,12 +161,12 @@ func whole(low, high int64) shape {
 			return []error{Invalid(at, number.String(), "must be from %d to %d", low, high)}
 		}
 		return nil
-	}
+	}}
 }
 
 // span is a duration of at least low; 0 always means the default.
 func span(low time.Duration) shape {
-	return func(at string, v any) []error {
+	return shape{jsonSchema{"type": []string{"string", "integer"}}, func(at string, v any) []error {
 		var d time.Duration
 		var err error
 		shown := fmt.Sprint(v)
@@ -165,5 +187,5 @@ func span(low time.Duration) shape {
 			return []error{Invalid(at, shown, "must be at least %s", low)}
 		}
 		return nil
-	}
+	}}
 }

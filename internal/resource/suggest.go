@@ -2,15 +2,6 @@ package resource
 
 import "strings"
 
-// suggest names the field that the writer may have meant.
-func suggest(kind *Kind, name string) string {
-	names := make([]string, len(kind.Fields))
-	for i, f := range kind.Fields {
-		names[i] = f.Name
-	}
-	return Hint(name, "its fields are", names)
-}
-
 // Hint completes an error about an unknown word: it names the candidate that was probably meant, or
 // all of them after the words all, as in "the kinds are".
 func Hint(word, all string, candidates []string) string {

@@ -13,7 +13,7 @@ const maxUnknown = 10
 func (k *Kind) UnknownFields(data []byte) []string {
 	return unknownFields(data,
 		func(name string) bool { return isMeta(name) || k.field(name, Lenient) != nil },
-		func(name string) string { return suggest(k, name) })
+		func(name string) string { return suggest(k, name, Lenient) })
 }
 
 // UnknownFields returns a warning for each field of a JSON object that has none of the names, in any letter case.

@@ -1,4 +1,4 @@
-# The gateway's resources: routes, services, modules and more.
+# yaml-language-server: $schema=./dgate.schema.json
 namespaces:
   - name: default
     denyByDefault: true # each route needs a guard, such as "use: [key-auth: {}]", or "public: true"

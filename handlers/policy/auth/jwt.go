@@ -64,7 +64,7 @@ type JWT struct {
 	Secret string `json:"secret,omitempty"`
 
 	// The HMAC key itself, such as `{env.JWT_SECRET}`. Only for sites.
-	SharedSecret string `json:"shared_secret,omitempty"`
+	SharedSecret string `json:"shared_secret,omitempty" use:"-"`
 
 	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal
 	// the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words must be

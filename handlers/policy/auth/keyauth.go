@@ -55,8 +55,8 @@ type KeyAuth struct {
 	// Leave the key in the upstream request. Default: false.
 	Forward bool `json:"forward,omitempty"`
 
-	// Namespace of the keys, on a site. Routes use their own. Default: `default`.
-	Namespace string `json:"namespace,omitempty"`
+	// Only for sites: the namespace in which keys are looked up. Default: `default`.
+	Namespace string `json:"namespace,omitempty" use:"-"`
 
 	env       *policy.Env
 	challenge string

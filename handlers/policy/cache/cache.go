@@ -23,8 +23,8 @@ import (
 // into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node
 // that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses.
 type Cache struct {
-	// Lifetime of responses that have no explicit one. They are not served to requests with a cookie or Authorization.
-	// Default: such responses are not stored.
+	// Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a
+	// cookie or Authorization. Default: such responses are not stored.
 	TTL caddy.Duration `json:"ttl,omitempty"`
 
 	// How long stale responses are served during revalidation, or if the upstream fails. Default: their

@@ -32,8 +32,8 @@ type Validate struct {
 	// Let requests without a body pass as well. Default: false.
 	OptionalBody bool `json:"optional_body,omitempty"`
 
-	// Schema of the query, an object. A parameter is a number or boolean if its schema has that type, and a
-	// list if that is the type, or if it is there several times.
+	// Schema of the query, an object. Values become numbers, booleans or lists as the schema says; a repeated
+	// parameter is a list.
 	Query json.RawMessage `json:"query,omitempty"`
 
 	// Schema of the headers, an object whose property names are case-insensitive. Their values have types as in the query.

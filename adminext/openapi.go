@@ -1,0 +1,156 @@
+package adminext
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
+)
+
+// object is a part of an OpenAPI description.
+type object = map[string]any
+
+// operation describes an endpoint.
+type operation struct {
+	id, summary string
+	parameters  string // keys of [parameters], separated by spaces
+	request     object // a Request Body Object, or nil
+	responses   responses
+}
+
+// responses maps statuses to the content by media type, or to nil if there is no body.
+type responses map[int]object
+
+// parameters are the query parameters and, with a capital letter, the request headers.
+var parameters = map[string]struct{ typ, help string }{
+	"after":         {"string", "Continue after the document with this id."},
+	"author":        {"string", "Only changes by this author."},
+	"before":        {"integer", "Only transactions before this index."},
+	"canary":        {"string", "Ascending percentages of the clients, such as 5,25,100."},
+	"collection":    {"string", "Name of the collection."},
+	"consistency":   {"string", "local (default), or strong to reflect all committed changes."},
+	"consumer":      {"string", "Only this consumer."},
+	"dryRun":        {"boolean", "Only report the changes."},
+	"errors":        {"boolean", "Only errors."},
+	"expiresAt":     {"string", "Expiry of the document: a date, or an RFC 3339 time."},
+	"force":         {"boolean", "Remove the member even if that leaves no quorum."},
+	"format":        {"string", "json (default) or csv."},
+	"id":            {"string", "ID of the candidate."},
+	"index":         {"integer", "Wait until the node has applied this X-DGate-Index."},
+	"kind":          {"string", "Only resources of this kind."},
+	"limit":         {"integer", "Maximum number of results."},
+	"max4xx":        {"string", "Percentage points by which a canary may raise the rate of 4xx responses."},
+	"maxErrors":     {"string", "Percentage points by which a canary may raise the error rate."},
+	"maxUndecided":  {"string", "Percentage of requests that a rehearsal may leave undecided."},
+	"minRequests":   {"integer", "Number of requests that each step of a canary needs."},
+	"name":          {"string", "Only resources with this name."},
+	"namespace":     {"string", "Name of the namespace. Most lists take * for all."},
+	"offset":        {"integer", "Number of documents to skip."},
+	"period":        {"string", "current (default) or previous."},
+	"rehearse":      {"string", "Duration of a rehearsal, such as 60s."},
+	"route":         {"string", "Only this route."},
+	"service":       {"string", "Only this service."},
+	"since":         {"string", "Start: a duration before now, such as 1h, or an RFC 3339 time."},
+	"sort":          {"string", "failures (default) or requests."},
+	"status":        {"string", "A status such as 429, or a class such as 5xx."},
+	"step":          {"string", "Duration of each step, such as 5m."},
+	"strict":        {"boolean", "Reject a change that has warnings."},
+	"until":         {"string", "End, in the format of since."},
+	"If-Match":      {"string", "ETags of which the resource must have one."},
+	"If-None-Match": {"string", "ETags that the resource must not have; * if it must not exist."},
+}
+
+func resourceSchema(*call) (*reply, error) {
+	data, err := schemas.File()
+	if err != nil {
+		return nil, err
+	}
+	return jsonReply(http.StatusOK, json.RawMessage(data)), nil
+}
+
+// openAPI describes all endpoints, and fails if one has no operation.
+func openAPI(c *call) (*reply, error) {
+	d := describer{schemas.NewSet("#/components/schemas/")}
+	if err := d.DefineSteps(); err != nil {
+		return nil, err
+	}
+	operations, paths := d.nodeOperations(), map[string]object{}
+	for _, kind := range resource.All {
+		d.addKind(operations, kind)
+	}
+	for name, e := range endpoints() {
+		method, path, _ := strings.Cut(name, " /"+prefix)
+		if list, ok := strings.CutSuffix(path, "/{namespace}"); ok { // a single segment is the last key field, see keyV1
+			fields := resource.MustKind(strings.TrimPrefix(list, "/api/v1/")).KeyFields()
+			path = list + "/{" + fields[len(fields)-1] + "}"
+		}
+		op, ok := operations[method+" "+cmp.Or(path, "/")]
+		if !ok {
+			return nil, refuse(http.StatusInternalServerError, resource.Internal, "%s has no OpenAPI operation", name)
+		}
+		full := "/" + prefix + path
+		if paths[full] == nil {
+			paths[full] = object{}
+		}
+		paths[full][strings.ToLower(method)] = op.describe(method, path, e)
+	}
+	return jsonReply(http.StatusOK, object{
+		"openapi":  "3.1.0",
+		"info":     object{"title": "DGate admin API", "version": c.app.Version()},
+		"paths":    paths,
+		"security": []object{{"token": []string{}}, {"basic": []string{}}, {}}, // Caddy's admin endpoint needs none
+		"components": object{
+			"schemas":         d.Named,
+			"responses":       object{"Error": object{"description": "Error", "content": inJSON(d.Output(errorBody{}))}},
+			"headers":         object{"Index": object{"description": "The index that the response reflects.", "schema": d.Output(0)}},
+			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}, "basic": object{"type": "http", "scheme": "basic"}},
+		},
+	}), nil
+}
+
+// describe returns the Operation Object.
+func (op operation) describe(method, path string, e endpoint) object {
+	params := []object{}
+	for segment := range strings.SplitSeq(path, "/") {
+		if name := strings.Trim(segment, "{}"); name != segment {
+			params = append(params, object{"name": name, "in": "path", "required": true, "schema": object{"type": "string"}})
+		}
+	}
+	if method == http.MethodGet && !e.alive {
+		op.parameters += " consistency index"
+	}
+	headers := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}
+	for name := range strings.FieldsSeq(op.parameters) {
+		in := "query"
+		if name[0] <= 'Z' {
+			in, headers["ETag"] = "header", object{"schema": object{"type": "string"}}
+		}
+		params = append(params, object{"name": name, "in": in, "description": parameters[name].help, "schema": object{"type": parameters[name].typ}})
+	}
+	all := object{"default": object{"$ref": "#/components/responses/Error"}}
+	for status, content := range op.responses {
+		response := object{"description": http.StatusText(status), "headers": headers}
+		if all[strconv.Itoa(status)] = response; content != nil {
+			response["content"] = content
+		}
+	}
+	tag, _, _ := strings.Cut(cmp.Or(strings.TrimPrefix(path, "/api/v1"), "/console")[1:], "/")
+	result := object{"operationId": op.id, "summary": op.summary, "tags": []string{tag}, "parameters": params, "responses": all}
+	if op.request != nil {
+		result["requestBody"] = op.request
+	}
+	switch need := needed[e.need]; {
+	case need.Role == "":
+		result["security"] = []object{}
+	case need.Everywhere:
+		result["description"] = fmt.Sprintf("A token needs the role %s in all namespaces.", need.Role)
+	default:
+		result["description"] = fmt.Sprintf("A token needs the role %s.", need.Role)
+	}
+	return result
+}

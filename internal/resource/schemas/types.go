@@ -1,0 +1,164 @@
+// Package schemas derives JSON Schemas from the registries of kinds and policies, and from Go types. The schemas are
+// valid in draft 7, which editors support best, and in OpenAPI 3.1.
+package schemas
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Schema is a JSON Schema, or a map of them.
+type Schema = map[string]any
+
+// Set collects the named schemas of one document.
+type Set struct {
+	// Named holds the targets of references.
+	Named Schema
+
+	prefix string
+	file   bool // whether resources are read from a resource file
+}
+
+// NewSet returns an empty set whose references begin with prefix.
+func NewSet(prefix string) *Set { return &Set{Named: Schema{}, prefix: prefix} }
+
+// Define returns a reference to a named schema, which it builds on first use.
+func (s *Set) Define(name string, build func() Schema) Schema {
+	if _, ok := s.Named[name]; !ok {
+		s.Named[name] = nil // ends the recursion of a type that contains itself
+		s.Named[name] = build()
+	}
+	return s.ref(name)
+}
+
+func (s *Set) ref(name string) Schema { return Schema{"$ref": s.prefix + name} }
+
+// Output describes what encoding/json writes for the type of v. Objects allow further properties, because later
+// releases add some.
+func (s *Set) Output(v any) Schema { return s.goType(reflect.TypeOf(v)) }
+
+// Struct is like [Set.Output] for a struct, but adds or replaces properties.
+func (s *Set) Struct(v any, properties Schema) Schema {
+	schema := s.goStruct(reflect.Indirect(reflect.ValueOf(v)).Type())
+	maps.Copy(schema["properties"].(Schema), properties)
+	return schema
+}
+
+// Input is like [Set.Struct] for a request body, which needs only the given properties.
+func (s *Set) Input(v any, properties Schema, required ...string) Schema {
+	return Object(s.Struct(v, properties)["properties"].(Schema), required...)
+}
+
+func (s *Set) goType(t reflect.Type) Schema {
+	switch t {
+	case reflect.TypeFor[time.Time](), reflect.TypeFor[resource.Time]():
+		return Schema{"type": "string", "format": "date-time"}
+	case reflect.TypeFor[time.Duration](), reflect.TypeFor[resource.Duration]():
+		return Schema{"type": "integer", "format": "int64", "description": "In nanoseconds."}
+	case reflect.TypeFor[[]byte]():
+		return Schema{"type": "string", "contentEncoding": "base64"}
+	case reflect.TypeFor[json.RawMessage]():
+		return Schema{}
+	}
+	switch kind := t.Kind(); {
+	case kind == reflect.Pointer:
+		return s.goType(t.Elem())
+	case kind == reflect.String:
+		return Schema{"type": "string"}
+	case kind == reflect.Bool:
+		return Schema{"type": "boolean"}
+	case kind >= reflect.Int && kind <= reflect.Uint64:
+		return Schema{"type": "integer", "format": "int64"}
+	case kind == reflect.Float32, kind == reflect.Float64:
+		return Schema{"type": "number"}
+	case kind == reflect.Slice, kind == reflect.Array:
+		return Array(s.goType(t.Elem()))
+	case kind == reflect.Map:
+		return Schema{"type": "object", "additionalProperties": s.goType(t.Elem())}
+	case kind != reflect.Struct:
+		return Schema{}
+	case t.Name() == "", strings.Contains(t.Name(), "["):
+		return s.goStruct(t)
+	}
+	pkg := strings.NewReplacer("adminext", "admin", "adminapi", "").Replace(path.Base(t.PkgPath()))
+	return s.Define(Name(pkg+"-"+t.Name()), func() Schema { return s.goStruct(t) })
+}
+
+func (s *Set) goStruct(t reflect.Type) Schema {
+	properties, required := Schema{}, []string{}
+	flattened := [][]int{{}} // the indexes of t and of the embedded structs whose fields are promoted in JSON
+	for _, f := range reflect.VisibleFields(t) {
+		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
+		parent := f.Index[:len(f.Index)-1]
+		switch {
+		case name == "-", !slices.ContainsFunc(flattened, func(index []int) bool { return slices.Equal(index, parent) }):
+		case f.Anonymous && name == "":
+			flattened = append(flattened, f.Index)
+		case f.IsExported():
+			name = cmp.Or(name, f.Name)
+			schema := s.goType(f.Type)
+			if !strings.Contains(flags, "omit") && t.FieldByIndex(parent).Type.Kind() != reflect.Pointer {
+				required = append(required, name)
+			}
+			if kind := f.Type.Kind(); flags == "" && (kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map) {
+				schema = nullable(schema)
+			}
+			properties[name] = described(schema, f.Tag.Get("help"), "")
+		}
+	}
+	return Schema{"type": "object", "properties": properties, "required": required}
+}
+
+// Array describes a list.
+func Array(items Schema) Schema { return Schema{"type": "array", "items": items} }
+
+// Object describes an object that has no other properties.
+func Object(properties Schema, required ...string) Schema {
+	schema := Schema{"type": "object", "properties": properties, "additionalProperties": false}
+	if len(required) > 0 {
+		schema["required"] = required
+	}
+	return schema
+}
+
+// AnyOf describes a value that matches at least one of the schemas.
+func AnyOf(schemas ...Schema) Schema { return Schema{"anyOf": schemas} }
+
+// Name turns "key-auth" into "KeyAuth".
+func Name(words string) string {
+	var b strings.Builder
+	for word := range strings.FieldsFuncSeq(words, func(r rune) bool { return r == '-' }) {
+		b.WriteString(strings.ToUpper(word[:1]) + word[1:])
+	}
+	return b.String()
+}
+
+func nullable(schema Schema) Schema {
+	if schema["$ref"] != nil {
+		return AnyOf(schema, Schema{"type": "null"})
+	}
+	if name, ok := schema["type"].(string); ok {
+		schema["type"] = []string{name, "null"}
+	}
+	return schema
+}
+
+// described returns a copy of a schema with help and a default value, both optional, ahead of its description.
+func described(schema Schema, help, fallback string) Schema {
+	schema = maps.Clone(schema)
+	if fallback != "" {
+		help += " Default: " + fallback + "."
+	}
+	if own, _ := schema["description"].(string); help != "" {
+		schema["description"] = strings.TrimSpace(help + " " + own)
+	}
+	return schema
+}
