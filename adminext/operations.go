@@ -1,7 +1,6 @@
 package adminext
 
 import (
-	"maps"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
@@ -53,10 +52,7 @@ func (d describer) batch() object {
 
 // nodeOperations describes the endpoints that [describer.addKind] does not, by method and path.
 func (d describer) nodeOperations() map[string]operation {
-	const (
-		canary = "canary step minRequests maxErrors max4xx strict"
-		period = "namespace since until "
-	)
+	const canary, period = "canary step minRequests maxErrors max4xx strict", "namespace since until "
 	batch, applied := requiredBody(d.Define("Batch", d.batch)), d.ok(adminapi.Applied{})
 	status, report := d.ok(Status{}), d.ok(candidate.Report{})
 	probe := responses{200: inJSON(d.Output(health{})), 503: inJSON(schemas.AnyOf(d.Output(health{}), d.Output(errorBody{})))}
@@ -169,11 +165,9 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	data, items := requiredBody(object{"description": "The document's data."}), schemas.Array(d.Stored(kind))
 	page := inJSON(d.Struct(documentsBody{}, object{"data": items, "documents": items}))
 	all["GET "+base+"/{namespace}/{collection}"] = operation{"listDocuments", "List documents in id order", "limit offset after", nil, responses{200: list}}
-	maps.Copy(all, map[string]operation{
-		"GET " + base:    {"listDocumentsByQuery", "List public documents" + original, scope + " limit offset after", nil, responses{200: page}},
-		"PUT " + base:    {"putDocumentByBody", "Store" + a + original, write, body, responses{201: one}},
-		"DELETE " + base: {"deleteDocuments", "Delete the document in the body, or else all of the collection", scope + write, object{"content": key}, deleted},
-		"PUT " + short:   {"putDocumentByQuery", "Store" + a + original, scope + " expiresAt" + write, data, responses{201: one}},
-		"PUT " + full:    {"putDocument", "Create or replace" + a, "expiresAt" + write, data, responses{200: one, 201: one}},
-	})
+	all["GET "+base] = operation{"listDocumentsByQuery", "List public documents" + original, scope + " limit offset after", nil, responses{200: page}}
+	all["PUT "+base] = operation{"putDocumentByBody", "Store" + a + original, write, body, responses{201: one}}
+	all["DELETE "+base] = operation{"deleteDocuments", "Delete the document in the body, or else all of the collection", scope + write, object{"content": key}, deleted}
+	all["PUT "+short] = operation{"putDocumentByQuery", "Store" + a + original, scope + " expiresAt" + write, data, responses{201: one}}
+	all["PUT "+full] = operation{"putDocument", "Create or replace" + a, "expiresAt" + write, data, responses{200: one, 201: one}}
 }

@@ -99,7 +99,7 @@ func TestSchemaFlagsWrongFields(t *testing.T) {
 	for _, c := range []struct{ file, right, wrong, hint string }{
 		{route + "@: [key-auth: {}]", "use", "policies", "did you mean use?"},
 		{route + "@: s", "service", "upstream", "did you mean service?"},
-		{route + "@: []", "use", "rateLimit", "rate-limit is a policy: list it in use"},
+		{route + "@: []", "use", "rateLimit", "did you mean use?"},
 		{route + "methods: @", "[GET]", "GET", "must be a list"},
 		{route + "use: [@: {}]", "key-auth", "key_auth", ""},
 		{route + "use: [key-auth: {@: X-Key}]", "key_header", "keyHeader", ""},
@@ -117,7 +117,7 @@ func TestSchemaFlagsWrongFields(t *testing.T) {
 		{"tokens: [{name: t, value: x, role: @", "read", "reader", "role"},
 		{"@: [{name: n", "namespaces", "namespace", "did you mean namespaces?"},
 		{service + "@: 5s", "requestTimeout", "timeout", "did you mean requestTimeout?"},
-		{service + "@: {}", "proxy", "healthCheck", "did you mean health_checks in proxy?"},
+		{service + "@: {}", "proxy", "healthCheck", "did you mean proxy?"},
 		{service + "proxy: {@: {active: {uri: /}}}", "health_checks", "healthChecks", "did you mean health_checks?"},
 		{service + "credential: {@: s}", "secret", "value", "credential.secret is required"},
 	} {

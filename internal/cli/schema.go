@@ -9,16 +9,8 @@ import (
 
 // schemaCommand prints the server's descriptions of its formats.
 func (s *session) schemaCommand() *cobra.Command {
-	var offline bool
 	run := func(cmd *cobra.Command, _ []string) error {
 		return s.connected(cmd, func(client *adminclient.Client) error {
-			if offline {
-				data, err := schemas.File()
-				if err != nil {
-					return err
-				}
-				return s.printData(data)
-			}
 			response, err := client.Do(cmd.Context(), adminclient.Get(nil, "schema", cmd.Name()))
 			if err != nil {
 				return err
@@ -30,7 +22,6 @@ func (s *session) schemaCommand() *cobra.Command {
 		Use: "resources", Short: "Print the JSON Schema of resource files", Example: "  " + s.program.Name + " schema resources > " + schemas.FileName,
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
 	}
-	resources.Flags().BoolVar(&offline, "offline", false, "describe this program's version and policies instead of the server's")
 	schema := &cobra.Command{
 		Use: "schema", Short: "Print schemas of resource files and the admin API", Example: resources.Example, GroupID: groupNode, RunE: helpOrNoTopic,
 	}

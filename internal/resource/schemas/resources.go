@@ -192,14 +192,10 @@ func (s *Set) value(typ string) Schema {
 		return Schema{"type": "integer"}
 	case "bool":
 		return Schema{"type": "boolean"}
-	case "object":
-		return Schema{"type": "object"}
 	case "duration", "size":
 		return Schema{"type": []string{"string", "integer"}}
-	case "time":
-		return Schema{"type": "string", "description": "A date, or an RFC 3339 time."}
-	case "bytes":
-		return s.Output([]byte{})
+	case "time", "bytes":
+		return Schema{"type": "string"}
 	}
 	return Schema{}
 }
