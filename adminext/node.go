@@ -51,6 +51,8 @@ var nodePaths = []struct {
 	{[]string{"stats"}, statistics(statsSeries, "since", "until", "route", "service", "step")},
 	{[]string{"stats", "routes"}, statistics(statsRoutes, "since", "until", "sort", "limit")},
 	{[]string{"stats", "services"}, statistics(statsServices, "since", "until", "sort", "limit")},
+	{[]string{"stats", "instances"}, statistics(statsInstances, "since", "until", "service", "sort", "limit")},
+	{[]string{"stats", "keys"}, statistics(statsKeys, "consumer", "key")},
 	{[]string{"stats", "failures"}, statistics(statsFailures, "since", "until", "route", "service", "status", "consumer", "limit")},
 	{[]string{"stats", "upstreams"}, statistics(statsUpstreams)},
 	{[]string{"stats", "certificates"}, statistics(statsCertificates)},

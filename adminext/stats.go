@@ -86,7 +86,7 @@ func badParam(format string, args ...any) error {
 }
 
 func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err error) {
-	q.Route, q.Service, q.Consumer = values.Get("route"), values.Get("service"), values.Get("consumer")
+	q.Route, q.Service, q.Consumer, q.APIKey = values.Get("route"), values.Get("service"), values.Get("consumer"), values.Get("key")
 	if q.From, err = parseMoment("since", cmp.Or(values.Get("since"), "1h"), now); err != nil {
 		return q, err
 	}
@@ -160,6 +160,15 @@ func statsRoutes(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any
 func statsServices(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
 	q.Kind, q.Limit = traffic.Service, cmp.Or(q.Limit, defaultRows)
 	return r.Ranking(ctx, retained(q)), nil
+}
+
+func statsInstances(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	q.ByAddress = true
+	return statsServices(ctx, r, q)
+}
+
+func statsKeys(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	return r.Keys(ctx, q)
 }
 
 func statsFailures(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {

@@ -112,6 +112,7 @@ func TestStatsBlameTheRightParty(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"stats": "total", "stats routes": "(no route)", "stats services": "half", "stats failures": "globex", "stats failures -o json": `"consumer": "globex"`,
+		"stats instances --service half": strings.TrimPrefix(dead.URL, "http://"), "stats keys --key idle": "no use recorded",
 		"stats upstreams": "1/2", "stats quotas": "route quota", "stats certificates": "no expiring certificates",
 	} {
 		if out := g.cli(strings.Fields(line)...); !strings.Contains(out, want) || strings.Contains(out, "hidden") || strings.Contains(out, "secret-key") {
@@ -225,7 +226,7 @@ func TestStatsRespectNamespaces(t *testing.T) {
 	get := func(path string) *harness.Answer {
 		return g.do(harness.Request{URL: "/dgate/stats" + path, Header: http.Header{"Authorization": {"Bearer text-of-my-token"}}})
 	}
-	for _, path := range []string{"/routes", "/services", "/failures", "/upstreams", "/certificates", "/quotas"} {
+	for _, path := range []string{"/routes", "/services", "/failures", "/upstreams", "/certificates", "/quotas", "/instances", "/keys"} {
 		if got := get(path + "?namespace=*"); !strings.Contains(got.Body, `"mine"`) || strings.Contains(got.Body, "other") {
 			t.Errorf("%s: %s", path, got)
 		}

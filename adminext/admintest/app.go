@@ -245,3 +245,5 @@ func (singleNode) ExpiringCertificates(func(string) bool) iter.Seq[traffic.Certi
 func (singleNode) NearQuota(context.Context, func(string) bool) (traffic.Quotas, error) {
 	return traffic.Quotas{}, nil
 }
+
+func (singleNode) Keys(context.Context, *traffic.Query) ([]traffic.KeyUse, error) { return nil, nil }

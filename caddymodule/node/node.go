@@ -123,6 +123,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	cache := storage.New()
 	n.Gateway = n.newGateway(host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter}, js.Options{Failed: n.metrics.failed})
 	n.Gateway.Attach(n.Data, tail.New(others{n.Store, tailSubject}), traffic.NewRecorder())
+	n.Data.Traffic = n.Gateway.Traffic
 	n.Stats = &traffic.Reporter{Recorder: n.Gateway.Traffic, Cluster: others{n.Store, statsSubject}, Node: &alerts{node: n, scans: map[string]quotaScan{}}}
 	n.Gateway.NewReplayGateway = func() *gateway.Gateway { return n.newGateway(n.replayDeps(cache), js.Options{Replays: true}) }
 	n.Storage = newStorage(n)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"iter"
@@ -50,6 +51,34 @@ func (a *alerts) UnhealthyUpstreams(selected func(string) bool) iter.Seq[traffic
 // ExpiringCertificates implements [traffic.Node].
 func (a *alerts) ExpiringCertificates(selected func(string) bool) iter.Seq[traffic.Certificate] {
 	return a.node.Certs.Expiring(selected)
+}
+
+// Keys implements [traffic.Node].
+func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.KeyUse, err error) {
+	namespace := "" // all
+	if len(q.Namespaces) == 1 {
+		namespace = q.Namespaces[0]
+	}
+	err = a.node.Store.DB().View(func(r *state.Reader) error {
+		for record, err := range r.List("key", namespace) {
+			if err := cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			}
+			key := record.Key
+			if !q.Sees(key.Namespace) || q.APIKey != "" && q.APIKey != key.Name {
+				continue
+			}
+			var stored struct{ Consumer, Hash string }
+			if err := json.Unmarshal(record.Data, &stored); err != nil {
+				return err
+			}
+			if q.Consumer == "" || q.Consumer == stored.Consumer {
+				keys = append(keys, traffic.KeyUse{Namespace: key.Namespace, Name: key.Name, Consumer: stored.Consumer, ID: traffic.KeyID(key.Namespace, stored.Hash)})
+			}
+		}
+		return nil
+	})
+	return keys, err
 }
 
 // Limits on the scan for nearly exhausted quotas. Counters are stored by hash, so the scan must look up every

@@ -23,6 +23,7 @@ var statsFlags = map[string]string{
 	"route":    "only the route with this `name`",
 	"service":  "only the service with this `name`",
 	"consumer": "only the consumer or user with this `name`",
+	"key":      "only the key with this `name`",
 	"status":   "only this `status`, such as 429 or 5xx",
 	"sort":     "`order`: failures (default) or requests",
 	"limit":    "maximum `number` of rows, up to 1000",
@@ -48,6 +49,8 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 	stats.AddCommand(
 		s.statsQuery("routes", "List the routes that fail most", ranking("ROUTE"), "since", "until", "sort", "limit"),
 		s.statsQuery("services", "List the services that fail most", ranking("SERVICE"), "since", "until", "sort", "limit"),
+		s.statsQuery("instances", "List errors and latency for each upstream of a service", ranking("SERVICE\tADDRESS"), "since", "until", "service", "sort", "limit"),
+		s.statsQuery("keys", "List when API keys were last used", decoded(s.printKeyUses), "consumer", "key"),
 		s.statsQuery("failures", "List failed requests", decoded(s.printFailures), "since", "until", "route", "service", "consumer", "status", "limit"),
 		s.statsQuery("upstreams", "List the upstreams that are unhealthy on any node", decoded(s.printUpstreams)),
 		s.statsQuery("certificates", "List the certificates that expire soon", decoded(s.printCertificates)),

@@ -66,7 +66,11 @@ func (s *session) printSeries(series traffic.Series) error {
 func (s *session) printRanking(kind string, ranking traffic.Ranking) error {
 	var rows [][]any
 	for _, r := range ranking.Rows {
-		rows = append(rows, append([]any{cmp.Or(r.Name, "(no route)"), r.Namespace}, summaryCells(r.Summary)...))
+		row := []any{cmp.Or(r.Name, "(no route)")}
+		if r.Address != "" {
+			row = append(row, r.Address)
+		}
+		rows = append(rows, slices.Concat(row, []any{r.Namespace}, summaryCells(r.Summary)))
 	}
 	return s.printRows(kind+"\tNAMESPACE\t"+summaryHeader, "no requests", rows, 0, ranking.Missing)
 }
@@ -108,4 +112,16 @@ func (s *session) printQuotas(list traffic.Quotas) error {
 		rows = append(rows, []any{q.Consumer, q.Namespace, q.Plan, q.Used, q.Limit, q.Window, localTime(q.Reset), shorten(cmp.Or(q.Name, strings.Join(q.Of, ", ")))})
 	}
 	return s.printRows("CONSUMER\tNAMESPACE\tPLAN\tUSED\tLIMIT\tWINDOW\tRESET\tQUOTA", "no consumers near a quota", rows, list.More, nil)
+}
+
+func (s *session) printKeyUses(list traffic.KeyUses) error {
+	unused := "no use recorded"
+	if len(list.Missing) > 0 {
+		unused = "unknown"
+	}
+	var rows [][]any
+	for _, k := range list.Keys {
+		rows = append(rows, []any{k.Name, k.Namespace, k.Consumer, cmp.Or(localTime(k.LastUsed), unused)})
+	}
+	return s.printRows("KEY\tNAMESPACE\tCONSUMER\tLAST USED", "no keys", rows, 0, list.Missing)
 }

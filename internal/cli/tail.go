@@ -54,7 +54,7 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 	}
 	cmd.Flags().StringVar(&filter.Route, "route", "", "only requests of the route with this `name`")
 	cmd.Flags().BoolVar(&filter.Errors, "errors", false, "only 5xx responses and module errors")
-	cmd.Flags().StringVar(&since, "since", "", "start with the failed requests since this `duration` before now, or RFC 3339 time")
+	cmd.Flags().StringVar(&since, "since", "", "first show the failed requests since this time: a `duration` such as 1h, or RFC 3339")
 	return cmd
 }
 

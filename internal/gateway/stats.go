@@ -25,14 +25,6 @@ type RouteStats struct {
 	meter               traffic.Meter
 }
 
-// Totals implements [traffic.Source].
-func (s *RouteStats) Totals(c *traffic.Counts) {
-	s.Took.AddTo(c)
-	for response, n := range s.responses.All {
-		c.AddStatus(response.Status, n)
-	}
-}
-
 // Response is a class of responses: a status, and the policy that responded if one did.
 type Response struct {
 	Policy string
@@ -87,7 +79,7 @@ func (s *RouteStats) Counters() iter.Seq2[Series, uint64] { return s.labeled.All
 func (g *Gateway) Count(m *Match, status int, took time.Duration) {
 	s := m.Route.stats
 	s.observe(status, took)
-	g.Traffic.Changed(traffic.Key{Kind: traffic.Route, Namespace: m.Route.Names.Namespace, Name: m.Route.Names.Route}, &s.meter, s)
+	g.Traffic.Count(traffic.Key{Kind: traffic.Route, Namespace: m.Route.Names.Namespace, Name: m.Route.Names.Route}, &s.meter, status, took)
 }
 
 // Stats are those of the route.
@@ -109,7 +101,7 @@ func (g *Gateway) CountUnmatched(m *Match, status int, took time.Duration) {
 		s = m.namespace.unmatched
 	}
 	s.observe(status, took)
-	g.Traffic.Changed(traffic.Key{Kind: traffic.Route, Namespace: m.Namespace()}, &s.meter, s)
+	g.Traffic.Count(traffic.Key{Kind: traffic.Route, Namespace: m.Namespace()}, &s.meter, status, took)
 }
 
 // Routes yields the counters of each route, and last, without names, those of unmatched requests.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/hex"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -21,7 +23,20 @@ type Consumer struct {
 	JSON []byte
 
 	expiresAt resource.Time // of the key
+	useID     uint64        // the key's [traffic.KeyID]
+	usedAt    *atomic.Int64 // the Unix second that was recorded last
 }
+
+// RejectedKeyError is the rejection of a key whose owner is known.
+type RejectedKeyError struct {
+	Owner *Consumer
+	Err   error
+}
+
+func (e *RejectedKeyError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the reason.
+func (e *RejectedKeyError) Unwrap() error { return e.Err }
 
 // Consumer finds the one that the text of a key belongs to. If the namespace has no such key, or not any more,
 // the error has the code unauthorized. What is applied on this node when it is called holds.
@@ -38,8 +53,12 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*Consumer,
 	if err != nil {
 		return nil, err
 	}
-	if found.expiresAt.Passed(clock.Now()) {
-		return nil, resource.Errorf(resource.Unauthorized, "the key %s has expired", found.Key)
+	now := clock.Now()
+	if found.expiresAt.Passed(now) {
+		return nil, &RejectedKeyError{found, resource.Errorf(resource.Unauthorized, "the key %s has expired", found.Key)}
+	}
+	if at := now.Unix(); found.usedAt.Load() != at && found.usedAt.Swap(at) != at {
+		d.Traffic.KeyUsed(found.useID, at)
 	}
 	return found, nil
 }
@@ -90,7 +109,7 @@ func readConsumer(db *state.DB, view *change.View, id keyID) (found *Consumer, e
 		key, err := readKey(r, view, id)
 		ok := key != nil
 		if ok {
-			found = &Consumer{Key: key.Name, expiresAt: key.ExpiresAt}
+			found = &Consumer{Key: key.Name, expiresAt: key.ExpiresAt, useID: traffic.KeyID(id.namespace, key.Hash), usedAt: new(atomic.Int64)}
 			consumerRecord, ok, err = view.Get(r, resource.MustKind("consumer").KeyOf(key.Namespace, key.Consumer))
 		}
 		if err == nil && !ok {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/secret"
 	hoststate "github.com/dgate-io/caddy-dgate/internal/js/host/state"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -13,6 +14,9 @@ import (
 
 // Data is what modules read and write.
 type Data struct {
+	// Traffic records the use of API keys. It is set before the first request, and may be nil.
+	Traffic *traffic.Recorder
+
 	writer func(context.Context) (*change.Writer, error)
 	keys   Opener
 

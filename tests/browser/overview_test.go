@@ -220,7 +220,7 @@ func TestOverviewChart(t *testing.T) {
 	p.do(chromedp.Focus(".plot"), chromedp.KeyEvent(kb.Enter))
 	p.see(".inspector", "Newer failures have replaced their details")
 	p.see(".inspector .warn", "web2")
-	p.see(".inspector .ranking", "broken")
+	p.see(".inspector .causes", "5xxbroken")
 	p.see(".inspector .changes li:first-child", "last change that affects broken")
 
 	if err := harness.Put(c.Admin+"/dgate/candidate?canary=5%25", `{"operations": [

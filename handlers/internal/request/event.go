@@ -17,6 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
+// KeyOwnerField is the log field for the consumer whose key was rejected, for example because it has expired.
+const KeyOwnerField = "key_owner"
+
 // Describe completes the event of a finished request, with the method and path that the client sent. It returns the
 // query that the client sent.
 func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query string) {
@@ -35,7 +38,7 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 	}
 	if s.State.Consumer != nil {
 		e.Consumer = consumerName(s.State.Consumer)
-	} else if s.verified != 0 {
+	} else if e.Consumer = s.Field(KeyOwnerField); s.verified != 0 {
 		if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 			e.User, _ = repl.GetString("http.auth.user.id")
 		}

@@ -192,6 +192,7 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	var reasons []string
 	challenges, errs := map[int][]string{}, map[int]error{}
 	for i, m := range a.methods {
+		logOwner(r, failures[i])
 		scratch := request.Discard()
 		err := m.reject(scratch, failures[i])
 		status := request.StatusOf(err)

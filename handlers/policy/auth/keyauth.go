@@ -20,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -156,9 +157,18 @@ func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	}
 	if consumer != nil {
 		setConsumer(r, consumer) // the log of a 403 names it
+	} else {
+		logOwner(r, err)
 	}
 	request.StateOf(r).Reason = err.Error()
 	return k.reject(w, err)
+}
+
+// logOwner attributes a rejected request to the owner of its key, if err names one. It does not authenticate the request.
+func logOwner(r *http.Request, err error) {
+	if rejected, ok := errors.AsType[*moduledata.RejectedKeyError](err); ok {
+		policy.Log(r, request.KeyOwnerField, rejected.Owner.Name)
+	}
 }
 
 var errNotAllowed = errors.New("does not have the required plan or tag")
@@ -192,7 +202,7 @@ func (k *KeyAuth) lookup(ctx context.Context, namespace, key string) (*policy.Co
 	}
 	if len(k.Plans) > 0 && !slices.Contains(k.Plans, c.Plan) ||
 		len(k.Tags) > 0 && !slices.ContainsFunc(c.Tags, func(tag string) bool { return slices.Contains(k.Tags, tag) }) {
-		return c, fmt.Errorf("consumer %s %w", c.Name, errNotAllowed)
+		return c, &moduledata.RejectedKeyError{Owner: c, Err: fmt.Errorf("consumer %s %w", c.Name, errNotAllowed)}
 	}
 	return c, nil
 }

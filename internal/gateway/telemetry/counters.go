@@ -39,12 +39,6 @@ func (d *Durations) Read() (atMost [len(Bounds)]uint64, count uint64, sum time.D
 	return atMost, count + d.buckets[len(Bounds)].Load(), time.Duration(d.sum.Load())
 }
 
-func (d *Durations) AddTo(c *traffic.Counts) {
-	for i := range d.buckets {
-		c.Histogram()[i] += d.buckets[i].Load()
-	}
-}
-
 // Counters is a lock-free list of counters, for keys of which few are ever used.
 type Counters[K comparable] struct{ first atomic.Pointer[counter[K]] }
 

@@ -18,6 +18,8 @@ type Node interface {
 	ExpiringCertificates(selected func(namespace string) bool) iter.Seq[Certificate]
 	// NearQuota lists the fullest quotas of each namespace. Their counts are those of all nodes.
 	NearQuota(ctx context.Context, selected func(namespace string) bool) (Quotas, error)
+	// Keys lists the API keys that a query selects, without LastUsed.
+	Keys(ctx context.Context, q *Query) ([]KeyUse, error)
 }
 
 // Upstream is an unhealthy upstream or, without an address, a failure of discovery.

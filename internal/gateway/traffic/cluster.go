@@ -42,6 +42,8 @@ type topic string
 const (
 	topicTimeline     topic = "timeline"
 	topicRanking      topic = "ranking"
+	topicInstances    topic = "instances" // a ranking by address, which older nodes must reject
+	topicKeys         topic = "keys"
 	topicFailures     topic = "failures"
 	topicUpstreams    topic = "upstreams"
 	topicCertificates topic = "certificates"
@@ -50,12 +52,14 @@ const (
 type nodeRequest struct {
 	Topic topic
 	Query Query
+	Fine  bool // false if the sender expects [coarseCounts]
 }
 
-// nodeResponse has the field of its topic. It is sent as a gob, whose size does not depend on what JSON would escape.
-type nodeResponse struct {
-	Timeline     timeline
-	Ranking      ranking
+// responseOf has the field of its topic. It is sent as a gob, whose size does not depend on what JSON would escape.
+type responseOf[C any] struct {
+	Timeline     timelineOf[C]
+	Ranking      rankingOf[C]
+	KeysUsed     []int64 // in Unix seconds, or 0, for each of Query.KeyIDs
 	Failures     []tail.Event
 	Upstreams    []Upstream
 	Certificates []Certificate
@@ -74,8 +78,12 @@ func (r *Reporter) Respond(request []byte) ([]byte, error) {
 	if res == nil {
 		return nil, fmt.Errorf("statistics query: unknown topic %q", req.Topic)
 	}
+	var message any = res
+	if !req.Fine {
+		message = convert(res, (*Counts).coarse)
+	}
 	var out bytes.Buffer
-	err := gob.NewEncoder(&out).Encode(res)
+	err := gob.NewEncoder(&out).Encode(message)
 	return out.Bytes(), err
 }
 
@@ -85,7 +93,9 @@ func (r *Reporter) local(t topic, q *Query) *nodeResponse {
 	switch t {
 	case topicTimeline:
 		res.Timeline = r.Recorder.timeline(q, time.Now())
-	case topicRanking:
+	case topicKeys:
+		res.KeysUsed = r.Recorder.keys.find(q.KeyIDs)
+	case topicRanking, topicInstances:
 		res.Ranking = r.Recorder.ranking(q, time.Now())
 	case topicFailures:
 		res.Failures = r.Recorder.failures.list(q.selects)
@@ -128,7 +138,7 @@ func (p *poll) ask(ctx context.Context, t topic, q Query) []*nodeResponse {
 	responses := make([]*nodeResponse, len(p.others))
 	var wg sync.WaitGroup
 	for i, id := range p.others {
-		wg.Go(func() { responses[i] = p.remote(ctx, id, nodeRequest{t, q}) })
+		wg.Go(func() { responses[i] = p.remote(ctx, id, nodeRequest{t, q, true}) })
 	}
 	all := []*nodeResponse{p.local(t, &q)}
 	all[0].id = p.Cluster.Self()
@@ -152,11 +162,16 @@ func (p *poll) remote(ctx context.Context, id string, req nodeRequest) *nodeResp
 	if err == nil {
 		data, err = p.Cluster.Ask(ctx, id, data)
 	}
-	res := &nodeResponse{id: id}
-	if err != nil || gob.NewDecoder(bytes.NewReader(data)).Decode(res) != nil {
+	if err != nil {
 		return nil
 	}
-	return res
+	if res := (&nodeResponse{id: id}); gob.NewDecoder(bytes.NewReader(data)).Decode(res) == nil {
+		return res
+	}
+	if res := (&responseOf[coarseCounts]{id: id}); gob.NewDecoder(bytes.NewReader(data)).Decode(res) == nil {
+		return convert(res, (*coarseCounts).fine)
+	}
+	return nil
 }
 
 // Range is the time that a result covers, and the nodes that it lacks.
@@ -220,34 +235,40 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 		total.add(&c)
 		out.Points[i] = Point{unix(t.Start + t.Step*int64(i)), c.summary()}
 	}
-	out.Total = Total{total.summary(), total.Histogram()}
+	coarse := total.coarse()
+	out.Total = Total{total.summary(), coarse[firstBucket:]}
 	return out
 }
 
-// Ranking lists routes or services.
+// Ranking lists routes, services or upstreams.
 type Ranking struct {
 	Range
 	Rows []Row `json:"rows"`
 }
 
-// Row has the counts of a route or a service.
+// Row has the counts of a route, a service or one of its upstreams.
 type Row struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
+	// Address is the host and port of the upstream.
+	Address string `json:"address,omitempty"`
 	Summary
 }
 
 // Ranking returns the routes or services with the most failures or requests. It considers those that are among the
 // first MaxRows of any node.
 func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
-	p := r.poll()
-	nodes := p.ask(ctx, topicRanking, q)
+	p, t := r.poll(), topicRanking
+	if q.ByAddress {
+		t = topicInstances
+	}
+	nodes := p.ask(ctx, t, q)
 	rows := mergeRows(nodes, &q)
 	if len(nodes) > 1 && slices.ContainsFunc(nodes, func(n *nodeResponse) bool { return n.Ranking.Truncated }) {
 		for _, row := range rows { // a node may have left out its part of a row
 			q.Only = append(q.Only, row.Key)
 		}
-		nodes = p.ask(ctx, topicRanking, q)
+		nodes = p.ask(ctx, t, q)
 		rows = mergeRows(nodes, &q)
 	}
 	from, to := q.seconds()
@@ -256,7 +277,7 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 	}
 	out := Ranking{Range{unix(from), unix(to), p.missing}, make([]Row, len(rows))}
 	for i, row := range rows {
-		out.Rows[i] = Row{row.Key.Namespace, row.Key.Name, row.Counts.summary()}
+		out.Rows[i] = Row{row.Key.Namespace, row.Key.Name, row.Key.Address, row.Counts.summary()}
 	}
 	return out
 }

@@ -1,17 +1,16 @@
 // Package traffic keeps a node's request statistics for 24 hours and its last failed requests, and merges those of a
 // cluster for queries.
 //
-// Requests only increment the counters that metrics use. A [Recorder] samples those that have changed into frames,
+// Requests only increment the counters of a [Meter]. A [Recorder] samples the meters that have changed into frames,
 // and merges old frames to stay within a fixed amount of memory.
 package traffic
 
 import (
 	"net/http"
-	"sync/atomic"
 	"time"
 )
 
-// Bounds are the upper bounds of the latency buckets. They are part of the file format and of the messages between nodes.
+// Bounds are the upper bounds of the latency buckets in metrics and in the admin API. Percentiles come from finer buckets.
 var Bounds = [...]time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
@@ -20,8 +19,7 @@ var Bounds = [...]time.Duration{
 	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second,
 }
 
-// The indexes of Counts. A request has one status and one bucket. The most common ones come first, which keeps the
-// bit masks of frames short.
+// The indexes of Counts. A request has one status and one bucket.
 const (
 	status2xx = iota
 	status4xx // except the next two
@@ -31,7 +29,7 @@ const (
 	status3xx
 	status1xx
 	firstBucket
-	columns = firstBucket + len(Bounds) + 1
+	columns = firstBucket + buckets
 )
 
 // StatusCanceled is the status of a request whose client has left.
@@ -40,32 +38,29 @@ const StatusCanceled = 499
 // Counts are numbers of requests by status class and by latency.
 type Counts [columns]uint64
 
-// AddStatus adds n responses with a status.
-func (c *Counts) AddStatus(status int, n uint64) {
+func statusColumn(status int) int {
 	switch {
 	case status >= 500:
-		c[status5xx] += n
+		return status5xx
 	case status == StatusCanceled:
-		c[status499] += n
+		return status499
 	case status == http.StatusTooManyRequests:
-		c[status429] += n
+		return status429
 	case status >= 400:
-		c[status4xx] += n
+		return status4xx
 	case status >= 300:
-		c[status3xx] += n
+		return status3xx
 	case status >= 200:
-		c[status2xx] += n
-	default:
-		c[status1xx] += n
+		return status2xx
 	}
+	return status1xx
 }
 
-// Histogram returns the latency buckets, of which the last has no upper bound.
-func (c *Counts) Histogram() []uint64 { return c[firstBucket:] }
-
 func (c *Counts) add(other *Counts) {
-	for i, n := range other {
-		c[i] += n
+	for i, n := range *other {
+		if n != 0 {
+			c[i] += n
+		}
 	}
 }
 
@@ -80,23 +75,6 @@ func sum(numbers []uint64) (total uint64) {
 	return total
 }
 
-// quantile estimates a latency by linear interpolation within its bucket.
-func (c *Counts) quantile(q float64) time.Duration {
-	buckets := c.Histogram()
-	rank, lower := q*float64(sum(buckets)), time.Duration(0)
-	if rank == 0 {
-		return 0
-	}
-	for i, upper := range Bounds {
-		n := float64(buckets[i])
-		if rank <= n {
-			return lower + time.Duration(float64(upper-lower)*rank/n)
-		}
-		rank, lower = rank-n, upper
-	}
-	return lower
-}
-
 // Summary is the form of [Counts] in the admin API.
 type Summary struct {
 	Requests uint64  `json:"requests"`
@@ -104,7 +82,7 @@ type Summary struct {
 	// Throttled and Canceled are the responses with 429 and 499 among the 4xx.
 	Throttled uint64 `json:"throttled"`
 	Canceled  uint64 `json:"canceled"`
-	// P50, P95 and P99 are estimates, and at most the last of [Bounds].
+	// P50, P95 and P99 are within 10% of the exact percentiles.
 	P50 time.Duration `json:"p50,omitempty"`
 	P95 time.Duration `json:"p95,omitempty"`
 	P99 time.Duration `json:"p99,omitempty"`
@@ -140,23 +118,6 @@ const (
 type Key struct {
 	Kind            Kind
 	Namespace, Name string
-}
-
-// Source has counters that only grow.
-type Source interface {
-	// Totals adds the current values to c.
-	Totals(c *Counts)
-}
-
-// Meter is what a [Recorder] needs to know about one [Source]. The zero value is ready to use.
-type Meter struct {
-	queued  atomic.Bool
-	sampled [columns]uint32 // the low bits of the totals at the last sample
-}
-
-// take replaces totals with their growth since the last call.
-func (m *Meter) take(totals *Counts) {
-	for i, n := range totals {
-		totals[i], m.sampled[i] = uint64(uint32(n)-m.sampled[i]), uint32(n)
-	}
+	// Address is the host and port of an upstream, or empty. The counts of a service are the sum of all its series.
+	Address string
 }

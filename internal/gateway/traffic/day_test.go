@@ -34,11 +34,11 @@ func simulateDay(b *testing.B, routes int) {
 	var most uint64
 	for due := now; now < epoch+day; now += tick {
 		for i := range sources {
-			sources[i].count(nil, 200+300*(random.IntN(100)/99), 4+random.IntN(4), 1)
+			sources[i].count(nil, 200+300*(random.IntN(100)/99), 3*perDecade+random.IntN(22), 1)
 		}
 		began := processorTime()
 		for i := range sources {
-			r.Changed(sources[i].key, &sources[i].meter, &sources[i])
+			r.enqueue(sources[i].key, &sources[i].meter)
 		}
 		if r.Tick(unix(now)); now >= due {
 			_ = r.encode(io.Discard) // it cannot fail

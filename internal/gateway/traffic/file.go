@@ -20,7 +20,10 @@ import (
 
 // A file has the line magic, a gob stream, and the CRC-32 of both. The stream has a fileHeader, and then the frames of
 // each history one by one, so that no copy of all of them is needed.
-const magic = "dgate statistics 1\n"
+const (
+	magic       = "dgate statistics 2\n"
+	coarseMagic = "dgate statistics 1\n" // its frames have [coarseCounts]
+)
 
 // maxFileSize is far more than a recorder writes.
 const maxFileSize = 128 << 20
@@ -30,13 +33,14 @@ type fileHeader struct {
 	Failures []tail.Event
 	Series   [2][]series
 	Frames   [2]int
+	Keys     []keyTime
 }
 
 var errDamaged = errors.New("the file is damaged, or has the format of another release")
 
 // encode writes the file format.
 func (r *Recorder) encode(to io.Writer) error {
-	header := fileHeader{Failures: r.failures.list(func(*tail.Event) bool { return true })}
+	header := fileHeader{Failures: r.failures.list(func(*tail.Event) bool { return true }), Keys: r.keys.list()}
 	var frames []frame
 	r.mu.Lock()
 	header.Sampled = r.sampled
@@ -63,9 +67,10 @@ func (r *Recorder) encode(to io.Writer) error {
 	return err
 }
 
-// decode replaces the histories with those of a file, and adds its failures. After an error nothing has changed.
+// decode replaces the histories with those of a file, and adds its failures and keys. After an error nothing has changed.
 func (r *Recorder) decode(file io.ReaderAt, size int64) error {
-	if err := verify(file, size); err != nil {
+	coarse, err := verify(file, size)
+	if err != nil {
 		return err
 	}
 	dec := gob.NewDecoder(io.NewSectionReader(file, int64(len(magic)), size-int64(len(magic))-crc32.Size))
@@ -85,11 +90,14 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 		}
 		for n := range header.Frames[i] {
 			var f frame
-			if dec.Decode(&f) != nil || !h.canAppend(f) {
+			if dec.Decode(&f) != nil || coarse && !h.out.upgrade(&f) || !h.canAppend(f) {
 				return errDamaged
 			}
 			h.replace(n, n, f)
 		}
+	}
+	for _, key := range header.Keys {
+		r.KeyUsed(key.ID, key.Used)
 	}
 	for i := range header.Failures {
 		r.failures.add(&header.Failures[i])
@@ -101,21 +109,22 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 }
 
 // verify checks the first line and the checksum of a file.
-func verify(file io.ReaderAt, size int64) error {
+func verify(file io.ReaderAt, size int64) (coarse bool, _ error) {
 	if size < int64(len(magic))+crc32.Size || size > maxFileSize {
-		return errDamaged
+		return false, errDamaged
 	}
 	head, stored, sum := make([]byte, len(magic)), make([]byte, crc32.Size), crc32.NewIEEE()
 	_, headErr := file.ReadAt(head, 0)
 	_, bodyErr := io.Copy(sum, io.NewSectionReader(file, 0, size-crc32.Size))
 	_, sumErr := file.ReadAt(stored, size-crc32.Size)
 	if err := errors.Join(headErr, bodyErr, sumErr); err != nil {
-		return err
+		return false, err
 	}
-	if string(head) != magic || !bytes.Equal(stored, sum.Sum(nil)) {
-		return errDamaged
+	coarse = string(head) == coarseMagic
+	if !coarse && string(head) != magic || !bytes.Equal(stored, sum.Sum(nil)) {
+		return false, errDamaged
 	}
-	return nil
+	return coarse, nil
 }
 
 // canAppend reports whether a frame is valid as the next one.
@@ -125,8 +134,9 @@ func (h *history) canAppend(f frame) bool {
 		return false
 	}
 	r := reader{rest: f.Data}
+	var c Counts
 	for r.next() {
-		if int(r.id) >= len(h.series) {
+		if r.addTo(&c); int(r.id) >= len(h.series) {
 			return false
 		}
 	}
@@ -147,7 +157,7 @@ type keeper struct {
 func (k *keeper) version() uint64 {
 	k.recorder.mu.Lock()
 	defer k.recorder.mu.Unlock()
-	return k.recorder.version + k.recorder.failures.version()
+	return k.recorder.version + k.recorder.failures.version() + k.recorder.keys.changes.Load()
 }
 
 func (k *keeper) load() {

@@ -3,13 +3,13 @@ package traffic
 import (
 	"bytes"
 	"encoding/binary"
-	"math/bits"
+	"math"
 )
 
 // frame has the counts of all active series in one interval. It is immutable.
 //
-// Data has a record for each series, in the order of their IDs: the distance to the previous ID, a bit mask of the
-// columns that are not zero, and their values, all as varints.
+// Data has a record for each series, in the order of their IDs: the distance to the previous ID, its columns, and 0,
+// all as varints. Among the columns, 2n is the value n, and 2n+1 skips n columns that are zero.
 type frame struct {
 	Start, Width int64 // in Unix seconds; Start is a multiple of Width
 	Data         []byte
@@ -25,7 +25,7 @@ func (f frame) size() int { return cap(f.Data) + frameOverhead }
 type reader struct {
 	rest    []byte
 	id      uint32
-	mask    uint32 // of the values that have not been read
+	unread  bool // the columns of the current record come next
 	damaged bool
 }
 
@@ -46,22 +46,31 @@ func (r *reader) number() uint64 {
 
 // next moves to the next record, and reports whether there is one.
 func (r *reader) next() bool {
-	for ; r.mask != 0; r.mask &= r.mask - 1 {
-		r.number()
+	for r.unread {
+		r.unread = r.number() != 0
 	}
 	if len(r.rest) == 0 {
 		return false
 	}
 	r.id += uint32(r.number())
-	r.mask = uint32(r.number())
-	r.damaged = r.damaged || r.mask>>columns != 0
+	r.unread = true
 	return !r.damaged
 }
 
 // addTo adds the current record to c.
 func (r *reader) addTo(c *Counts) {
-	for ; r.mask != 0; r.mask &= r.mask - 1 {
-		c[bits.TrailingZeros32(r.mask)] += r.number()
+	for column := uint64(0); r.unread; {
+		switch n := r.number(); {
+		case n == 0:
+			r.unread = false
+		case column >= columns:
+			r.rest, r.damaged = nil, true
+		case n&1 != 0:
+			column += n >> 1
+		default:
+			c[column] += n >> 1
+			column++
+		}
 	}
 }
 
@@ -73,18 +82,21 @@ type writer struct {
 
 // write appends a record, unless it is empty. IDs must not decrease.
 func (w *writer) write(id uint32, c *Counts) {
-	var mask uint32
-	for i, n := range c {
-		if n != 0 {
-			mask |= 1 << i
+	next := 0 // the column after the last one written
+	for i, n := range *c {
+		if n == 0 {
+			continue
 		}
+		if next == 0 {
+			w.data, w.id = binary.AppendUvarint(w.data, uint64(id-w.id)), id
+		}
+		if i > next {
+			w.data = binary.AppendUvarint(w.data, uint64(i-next)<<1|1)
+		}
+		w.data, next = binary.AppendUvarint(w.data, min(n, math.MaxInt64)<<1), i+1
 	}
-	if mask == 0 {
-		return
-	}
-	w.data = binary.AppendUvarint(binary.AppendUvarint(w.data, uint64(id-w.id)), uint64(mask))
-	for w.id = id; mask != 0; mask &= mask - 1 {
-		w.data = binary.AppendUvarint(w.data, c[bits.TrailingZeros32(mask)])
+	if next > 0 {
+		w.data = append(w.data, 0)
 	}
 }
 

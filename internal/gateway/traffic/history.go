@@ -41,7 +41,8 @@ var coarsenings = [...]coarsening{
 	{3 * hour, 0},
 }
 
-// maxSeries bounds the series of a history. Further ones are counted together, under overflowName.
+// maxSeries bounds the series of a history. Further ones are counted together, under overflowName. Beyond half of
+// the limit, new upstreams count only for their service, which leaves room for routes and services.
 const (
 	maxSeries    = 40_000
 	overflowName = "(other)"
@@ -70,6 +71,10 @@ func newHistory(budget int) *history { return &history{budget: budget, ids: map[
 // id returns the ID of a series that has counts at a time.
 func (h *history) id(key Key, at int64) uint32 {
 	id, ok := h.ids[key]
+	if !ok && len(h.ids) >= maxSeries/2 {
+		key.Address = ""
+		id, ok = h.ids[key]
+	}
 	if !ok && len(h.ids) >= maxSeries {
 		key = Key{Kind: key.Kind, Name: overflowName}
 		id, ok = h.ids[key]

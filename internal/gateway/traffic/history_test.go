@@ -2,8 +2,8 @@ package traffic
 
 import (
 	"fmt"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,34 +15,26 @@ const epoch = 20_000 * day
 
 // counter is a route or a service.
 type counter struct {
-	key    Key
-	meter  Meter
-	totals Counts
+	key   Key
+	meter Meter
 }
-
-func (c *counter) Totals(into *Counts) { into.add(&c.totals) }
 
 func (c *counter) count(r *Recorder, status, bucket int, n uint64) {
-	c.totals.AddStatus(status, n)
-	c.totals.Histogram()[bucket] += n
-	r.Changed(c.key, &c.meter, c)
+	if c.meter.add(status, bucket, uint32(n)); r != nil {
+		r.enqueue(c.key, &c.meter)
+	}
 }
 
-func route(name string) *counter { return &counter{key: Key{Route, "default", name}} }
+func route(name string) *counter { return &counter{key: Key{Route, "default", name, ""}} }
 
 // last returns the query for the seconds before now.
 func last(seconds, now int64) *Query { return &Query{From: unix(now - seconds), To: unix(now + 1)} }
 
-func (t timeline) total() (c Counts) {
+func (t timelineOf[C]) requests() (n uint64) {
 	for i := range t.Points {
-		c.add(&t.Points[i])
+		n += any(&t.Points[i]).(*Counts).requests()
 	}
-	return c
-}
-
-func (t timeline) requests() uint64 {
-	c := t.total()
-	return c.requests()
+	return n
 }
 
 // Whatever the budget and the clock do, each point of a series is the exact sum of the requests in its interval.
@@ -50,7 +42,7 @@ func TestPointsAreExact(t *testing.T) {
 	for seed := range uint64(12) {
 		random := seedtest.Rand(seed, 0)
 		r, now := NewRecorder(), int64(epoch+random.IntN(day))
-		r.details.budget = 4000 << (seed % 4)
+		r.details.budget = 12_000 << (seed % 4)
 		routes := []*counter{route("a"), route("b"), route("c"), route("a")} // a canary can have a second a
 		type request struct {
 			at     int64
@@ -62,11 +54,11 @@ func TestPointsAreExact(t *testing.T) {
 			now += []int64{1, tick, tick, minute, 17 * minute, -3 * minute}[random.IntN(6)]
 			r.Tick(unix(now))
 			for range random.IntN(4) {
-				c, status, bucket, n := routes[random.IntN(len(routes))], 100+random.IntN(500), random.IntN(len(Bounds)+1), uint64(1)<<random.IntN(24)
+				c, status, bucket, n := routes[random.IntN(len(routes))], 100+random.IntN(500), random.IntN(buckets), uint64(1)<<random.IntN(24)
 				c.count(r, status, bucket, n)
-				one := route(c.key.Name)
-				one.count(nil, status, bucket, n)
-				requests = append(requests, request{now, c.key.Name, one.totals})
+				var one Counts
+				one[statusColumn(status)], one[firstBucket+bucket] = n, n
+				requests = append(requests, request{now, c.key.Name, one})
 			}
 			r.Tick(unix(now))
 			if r.details.size > r.details.budget {
@@ -84,7 +76,7 @@ func TestPointsAreExact(t *testing.T) {
 						want[i].add(&req.counts)
 					}
 				}
-				if fmt.Sprint(got.Points) != fmt.Sprint(want) || got.Start > now-seconds || got.Start+got.Step*int64(len(want)) <= now {
+				if !slices.Equal(got.Points, want) || got.Start > now-seconds || got.Start+got.Step*int64(len(want)) <= now {
 					t.Fatalf("seed %d, route %q, last %d s: from %d by %d:\n%v, want\n%v", seed, name, seconds, got.Start, got.Step, got.Points, want)
 				}
 			}
@@ -145,21 +137,13 @@ func TestTooManyNames(t *testing.T) {
 	}
 }
 
-type atomicCounter struct {
-	meter Meter
-	n     atomic.Uint64
-}
-
-func (c *atomicCounter) Totals(into *Counts) { into.AddStatus(200, c.n.Load()) }
-
 func TestSamplingLosesNothing(t *testing.T) {
-	r, c := NewRecorder(), new(atomicCounter)
+	r, c := NewRecorder(), new(Meter)
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
 			for i := range 2000 {
-				c.n.Add(1)
-				if r.Changed(Key{Kind: Route}, &c.meter, c); i%20 == 0 {
+				if r.Count(Key{Kind: Route}, c, 200, 0); i%20 == 0 {
 					r.Tick(unix(epoch))
 				}
 			}
@@ -168,14 +152,5 @@ func TestSamplingLosesNothing(t *testing.T) {
 	wg.Wait()
 	if got := r.timeline(last(hour, epoch), unix(epoch)).requests(); got != 8000 {
 		t.Errorf("%d requests, want 8000", got)
-	}
-}
-
-func TestQuantiles(t *testing.T) {
-	var c Counts
-	c.Histogram()[3], c.Histogram()[9], c.Histogram()[len(Bounds)] = 80, 18, 2
-	got := c.summary()
-	if got.P50 != 812500*time.Nanosecond || got.P95.Round(time.Millisecond) != 92*time.Millisecond || got.P99 != 10*time.Second {
-		t.Errorf("%+v", got)
 	}
 }

@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -35,12 +36,18 @@ type Query struct {
 	// Kind is what to rank, and ByRequests ranks by requests instead of failures.
 	Kind       Kind
 	ByRequests bool
+	// ByAddress ranks the upstreams of services.
+	ByAddress bool
 	// Only restricts a ranking to these series.
 	Only []Key
 
 	// MinStatus and MaxStatus are an inclusive range for failed requests, and Consumer is a consumer or a user.
 	MinStatus, MaxStatus int
 	Consumer             string
+
+	// APIKey is the name of an API key, and KeyIDs are the keys whose last use a node is asked for.
+	APIKey string
+	KeyIDs []uint64
 }
 
 // Sees reports whether the query selects a namespace.
@@ -70,10 +77,18 @@ func (h *history) scan(frames []frame, selected func(Key) bool, count func(*fram
 	}
 }
 
-// timeline is a time series of one node.
-type timeline struct {
+// The results of this node. Those of older nodes have [coarseCounts].
+type (
+	timeline     = timelineOf[Counts]
+	ranking      = rankingOf[Counts]
+	rankedRow    = rowOf[Counts]
+	nodeResponse = responseOf[Counts]
+)
+
+// timelineOf is a time series of one node.
+type timelineOf[C any] struct {
 	Start, Step int64
-	Points      []Counts
+	Points      []C
 }
 
 // timeline has the step of the widest frame in the range, if that is more than the query's.
@@ -103,16 +118,16 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	return t
 }
 
-// ranking has the first series of one node.
-type ranking struct {
+// rankingOf has the first series of one node.
+type rankingOf[C any] struct {
 	From, To  int64 // the range, extended to whole frames
-	Rows      []rankedRow
+	Rows      []rowOf[C]
 	Truncated bool
 }
 
-type rankedRow struct {
+type rowOf[C any] struct {
 	Key    Key
-	Counts Counts
+	Counts C
 }
 
 // score is what series are ranked by, in this order.
@@ -129,7 +144,20 @@ func compareRanks(a, b *score, x, y *Key) int {
 	if order := slices.Compare(b[:], a[:]); order != 0 {
 		return order
 	}
-	return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name))
+	return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name), cmp.Compare(x.Address, y.Address))
+}
+
+// row returns the key of the row that a series adds to.
+func (q *Query) row(k Key) Key {
+	if !q.ByAddress {
+		k.Address = ""
+	}
+	return k
+}
+
+// ranks reports whether a series is part of the ranking.
+func (q *Query) ranks(k Key) bool {
+	return k.Kind == q.Kind && q.Sees(k.Namespace) && (!q.ByAddress || k.Address != "" && (q.Service == "" || q.Service == k.Name))
 }
 
 // ranking returns up to MaxRows series. It reads the frames twice, which spares a histogram for each of the others.
@@ -150,39 +178,41 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 		keys = h.ranked(frames, q)
 	}
 	out.Rows, out.Truncated = make([]rankedRow, min(len(keys), MaxRows)), len(keys) > MaxRows
-	rows := make([]*Counts, len(h.series))
+	byKey := make(map[Key]*Counts, len(out.Rows))
 	for i := range out.Rows {
-		out.Rows[i].Key = keys[i]
-		if id, ok := h.ids[keys[i]]; ok {
-			rows[id] = &out.Rows[i].Counts
-		}
+		out.Rows[i].Key, byKey[keys[i]] = keys[i], &out.Rows[i].Counts
+	}
+	rows := make([]*Counts, len(h.series))
+	for id, s := range h.series {
+		rows[id] = byKey[q.row(s.Key)]
 	}
 	h.scan(frames, func(k Key) bool { return rows[h.ids[k]] != nil }, func(_ *frame, record *reader) { record.addTo(rows[record.id]) })
 	return out
 }
 
-// ranked returns the series that have requests in frames, best first, and at most one more than MaxRows.
+// ranked returns the rows that have requests in frames, best first, and at most one more than MaxRows.
 func (h *history) ranked(frames []frame, q *Query) []Key {
 	scores := make([]score, len(h.series))
-	h.scan(frames, func(k Key) bool { return k.Kind == q.Kind && q.Sees(k.Namespace) }, func(_ *frame, record *reader) {
+	h.scan(frames, q.ranks, func(_ *frame, record *reader) {
 		var c Counts
 		record.addTo(&c)
 		for i, n := range q.score(&c) {
 			scores[record.id][i] += n
 		}
 	})
-	var ids []int
+	rows := map[Key]*score{}
 	for id := range scores {
-		if scores[id] != (score{}) {
-			ids = append(ids, id)
+		key := q.row(h.series[id].Key)
+		if total := rows[key]; total != nil {
+			for i, n := range scores[id] {
+				total[i] += n
+			}
+		} else if scores[id] != (score{}) {
+			rows[key] = &scores[id]
 		}
 	}
-	slices.SortFunc(ids, func(a, b int) int { return compareRanks(&scores[a], &scores[b], &h.series[a].Key, &h.series[b].Key) })
-	keys := make([]Key, min(len(ids), MaxRows+1))
-	for i := range keys {
-		keys[i] = h.series[ids[i]].Key
-	}
-	return keys
+	keys := slices.SortedFunc(maps.Keys(rows), func(a, b Key) int { return compareRanks(rows[a], rows[b], &a, &b) })
+	return keys[:min(len(keys), MaxRows+1)]
 }
 
 // selects reports whether a failed request matches the query. Like the counts, it goes by the end of the request.

@@ -16,7 +16,7 @@ import (
 // and 10,000 services, which the garbage collector may double.
 const (
 	totalsBudget  = 3 << 20
-	detailsBudget = 15 << 20
+	detailsBudget = 14 << 20
 )
 
 // Recorder keeps the statistics and the failed requests of one node. Its methods may be called from any goroutine.
@@ -25,6 +25,7 @@ type Recorder struct {
 	queue    []changed
 
 	failures failureLog
+	keys     keyLog
 
 	mu      sync.Mutex
 	totals  *history // of namespaces, apart so that many routes do not cost them resolution
@@ -34,11 +35,10 @@ type Recorder struct {
 	version uint64   // increases with each change of the histories
 }
 
-// changed is a source that has counted something since its last sample.
+// changed is a meter that has counted something since its last sample.
 type changed struct {
-	key    Key
-	meter  *Meter
-	source Source
+	key   Key
+	meter *Meter
 }
 
 // NewRecorder returns an empty recorder.
@@ -46,21 +46,10 @@ func NewRecorder() *Recorder {
 	return &Recorder{totals: newHistory(totalsBudget), details: newHistory(detailsBudget)}
 }
 
-// Changed must be called after a source has counted something. Until its next sample, further calls only read a flag.
-// The recorder may be nil.
-func (r *Recorder) Changed(key Key, m *Meter, source Source) {
-	if r == nil || m.queued.Load() || m.queued.Swap(true) {
-		return
-	}
-	r.queueing.Lock()
-	defer r.queueing.Unlock()
-	r.queue = append(r.queue, changed{key: key, meter: m, source: source})
-}
-
 // Failed keeps a failed request.
 func (r *Recorder) Failed(e *tail.Event) { r.failures.add(e) }
 
-// sample moves what the sources have counted into the histories. The caller holds mu.
+// sample moves what the meters have counted into the histories. The caller holds mu.
 func (r *Recorder) sample(now int64) {
 	at, elapsed := r.sampled, now-r.sampled // the timer fires just after the end of a frame
 	if elapsed < 0 || elapsed > 2*tick {
@@ -83,7 +72,7 @@ func (r *Recorder) sample(now int64) {
 	r.details.compact(now)
 }
 
-// recordDetails samples sources, and returns the sums of the routes by namespace.
+// recordDetails samples meters, and returns the sums of the routes by namespace.
 func (r *Recorder) recordDetails(queue []changed, at int64) map[string]*Counts {
 	order := make([]uint64, len(queue)) // ID and index
 	for i := range queue {
@@ -95,7 +84,6 @@ func (r *Recorder) recordDetails(queue []changed, at int64) map[string]*Counts {
 		q := &queue[uint32(position)]
 		q.meter.queued.Store(false) // first, so that a request that is counted meanwhile queues it again
 		*c = Counts{}
-		q.source.Totals(c)
 		q.meter.take(c)
 		r.details.out.write(uint32(position>>32), c)
 		if q.key.Kind == Route {

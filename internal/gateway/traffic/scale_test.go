@@ -20,7 +20,7 @@ const (
 func fleet(routes, namespaces int) []counter {
 	all := make([]counter, 2*routes)
 	for i := range all {
-		all[i].key = Key{Route + Kind(i%2), fmt.Sprint("namespace-", i/2%namespaces), fmt.Sprintf("%032d", i/2)}
+		all[i].key = Key{Route + Kind(i%2), fmt.Sprint("namespace-", i/2%namespaces), fmt.Sprintf("%032d", i/2), ""}
 	}
 	return all
 }
@@ -44,10 +44,9 @@ func TestMemoryLimit(t *testing.T) {
 	r, now, peak := NewRecorder(), int64(epoch), map[*history]int{}
 	load := func() {
 		for i := range sources {
-			for column := range columns {
-				sources[i].totals[column] += 1 << 20
+			for n := range 16 { // over three decades
+				sources[i].count(r, 100+30*n, 3*perDecade+3*n, 1<<20)
 			}
-			r.Changed(sources[i].key, &sources[i].meter, &sources[i])
 		}
 	}
 	long := strings.Repeat("x", 4096)

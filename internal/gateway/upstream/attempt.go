@@ -23,6 +23,7 @@ type attempt struct {
 	probe    bool     // it is the probe of tracker
 	pending  bool     // it has been sent, and has no verdict yet
 	began    time.Time
+	took     time.Duration // until the response header or the failure
 	waited   time.Duration // for the response header, after the last part of the upload
 	watchdog *watchdog
 
@@ -93,7 +94,8 @@ func (x *Exchange) send(req *http.Request, via *Via) (res *http.Response, moveOn
 	}
 	now := time.Now()
 	x.waited = now.Sub(x.timeouts.upload.progress().after(x.began))
-	svc.Stats.Took.Observe(now.Sub(x.began))
+	x.took = now.Sub(x.began)
+	svc.Stats.Took.Observe(x.took)
 	if x.Steps != nil {
 		x.Steps.Step(x.began, "service", svc.Resource.Name)
 	}

@@ -169,6 +169,7 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ev
 		problems = append(problems, fmt.Sprintf(format, args...))
 	}
 	f := newFleet(resource.Service{}, slices.Repeat([]string{responds}, n)...)
+	f.pools.Traffic = traffic.NewRecorder()
 	defer f.pools.Close()
 	f.checks, res.URLs = func(int) int { return http.StatusOK }, f.service.Resource.URLs
 	f.edit(res)
@@ -202,11 +203,10 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ev
 			complain("a working upstream was taken out: %s %v", entry.Message, fields)
 		}
 	}
-	var counts traffic.Counts
-	f.service.Stats.Totals(&counts)
+	reporter := traffic.Reporter{Recorder: f.pools.Traffic, Cluster: singleNode{}}
 	var verdicts int64
-	for _, count := range counts[:len(counts)-len(counts.Histogram())] {
-		verdicts += int64(count) //nolint:gosec // it is small
+	for _, row := range reporter.Ranking(context.Background(), traffic.Query{Kind: traffic.Service, To: time.Now().Add(time.Hour), Limit: 1}).Rows {
+		verdicts += int64(row.Requests)
 	}
 	if verdicts != attempts.Load() {
 		complain("%d attempts have %d verdicts", attempts.Load(), verdicts)
@@ -246,3 +246,8 @@ func (c *client) violation(e event, working, n int) string {
 	}
 	return ""
 }
+
+type singleNode struct{ traffic.Cluster }
+
+func (singleNode) Self() string     { return "self" }
+func (singleNode) Others() []string { return nil }

@@ -199,17 +199,8 @@ type Stats struct {
 	// Failures counts attempts without a response, unless the client has left.
 	Failures atomic.Uint64
 
-	used     atomic.Bool // an attempt has begun
-	statuses telemetry.Counters[int]
-	meter    traffic.Meter
-}
-
-// Totals implements [traffic.Source].
-func (s *Stats) Totals(c *traffic.Counts) {
-	s.Took.AddTo(c)
-	for status, n := range s.statuses.All {
-		c.AddStatus(status, n)
-	}
+	used  atomic.Bool   // an attempt has begun
+	meter traffic.Meter // for targets without a tracker
 }
 
 // Keys returns the service and the secrets of its credentials.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 )
 
 const (
@@ -50,6 +52,7 @@ type tracker struct {
 	failures atomic.Uint64 // in total
 	recent   atomic.Int64  // the length of counted
 	canary   atomic.Pointer[tracker]
+	meter    traffic.Meter
 
 	checker *checker // nil without active checks; Pools.mu guards it
 	version [32]byte // of the settings that the checks have run with; likewise

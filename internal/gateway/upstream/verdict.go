@@ -210,9 +210,12 @@ func (x *Exchange) judgeGRPC(code *grpcCode) verdict {
 // record applies the verdict on the current attempt.
 func (x *Exchange) record(v verdict) {
 	x.pending = false
-	svc, stats := x.Service.Resource, x.Service.Stats
-	stats.statuses.Add(v.status)
-	x.pools.Traffic.Changed(traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}, &stats.meter, stats)
+	svc := x.Service.Resource
+	key, meter := traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}, &x.Service.Stats.meter
+	if x.tracker != nil {
+		key.Address, meter = x.tracker.key.address, &x.tracker.meter
+	}
+	x.pools.Traffic.Count(key, meter, v.status, x.took)
 	x.conclude(v)
 	if v.evidence == unreachable {
 		for _, l := range x.pool.lookups {

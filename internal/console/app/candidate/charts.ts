@@ -34,7 +34,7 @@ export class GroupCharts {
     formatTick: new Intl.NumberFormat("en", { notation: "compact" }).format,
     least: 4,
   });
-  private readonly charts = [rateChart("Error rate", "failures"), this.requests, rateChart("4xx rate", "rejected")];
+  private readonly charts = [rateChart("Server error rate", "failures"), this.requests, rateChart("4xx rate", "rejected")];
   readonly element = h("div", { class: "charts", hidden: true }, ...this.charts.map((chart) => chart.element));
 
   draw({ timeline }: Report) {

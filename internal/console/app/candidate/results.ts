@@ -79,7 +79,7 @@ function routes(r: Report): HTMLElement {
       rates(g, "failures", "bad"),
       rates(g, "rejected", "warn"),
     );
-  const columns = ["Requests", "Errors", "4xx"].map((name) => h("th", { class: "number" }, name));
+  const columns = ["Requests", "Server errors", "4xx"].map((name) => h("th", { class: "number" }, name));
   const rows = (r.routes ?? []).map((one) => row(r.namespace ? one.name : `${one.namespace}/${one.name}`, one));
   return section(
     "Canary vs baseline",
@@ -95,7 +95,7 @@ function details(r: Report): HTMLElement {
     facts([
       ["Namespace", r.namespace ?? "all"],
       ["Started", `${clock(r.began)}${r.author ? `, by ${r.author}` : ""}`],
-      ["Error limit", limit(r.maxErrors ?? 0)],
+      ["Server error limit", limit(r.maxErrors ?? 0)],
       ["4xx limit", limit(r.max4xx)],
       ["Not exercised", r.untested?.map(resourceName).join(", ")],
       ["Missing nodes", r.missing.join(", ")],

@@ -1,31 +1,38 @@
 import { api, data } from "../shared/api.ts";
 import { type Child, h } from "../shared/dom.ts";
-import { caller } from "../shared/filter.ts";
-import { clock, count } from "../shared/format.ts";
-import { qualified } from "../shared/metrics.ts";
+import { caller, type Period } from "../shared/filter.ts";
+import { amount, clock, count, took } from "../shared/format.ts";
+import { qualified, type Query } from "../shared/metrics.ts";
 import { statusClass } from "../shared/status.ts";
 import type { Seen } from "../shared/stream.ts";
 import type { Transaction } from "../views/transaction.ts";
+import { type Evidence, gather, lookback } from "./evidence.ts";
+import { delay, failures, type Finding, ranked, rise, slowInstances, slowRoutes, type Suspect } from "./findings.ts";
 
-/** Failed requests with the same status, route, policy and upstream, newest first. */
-export type Cause = [Seen, ...Seen[]];
+/** How many slow routes are examined. Each takes a request. */
+const maxSlowRoutes = 10;
 
-/** Groups failed requests: server errors first, then retried requests and 429, and the most frequent first within each. */
-export function causes(events: Seen[]): Cause[] {
-  const groups = new Map<string, Cause>();
-  for (const seen of events) {
-    const key = JSON.stringify([
-      seen.status,
-      seen.namespace,
-      seen.route,
-      seen.policy,
-      seen.failedUpstream,
-      seen.canary,
-    ]);
-    if (!groups.get(key)?.push(seen)) groups.set(key, [seen]);
-  }
-  const rank = ([{ status = 0 }]: Cause) => (status >= 500 ? 0 : status < 400 || status === 429 ? 1 : 2);
-  return [...groups.values()].sort((a, b) => rank(a) - rank(b) || b.length - a.length);
+/** Finds the failed and slow requests of a period. A slow route is left out if a slow upstream explains it. */
+export async function diagnose(
+  subject: Query,
+  period: Period,
+  signal: AbortSignal,
+): Promise<{ findings: Finding[]; now: Evidence; before: Evidence }> {
+  const serviceOf = async (namespace = "default", route?: string) =>
+    route && (await usesOf(signal, "route", namespace, route)).service;
+  const service = subject.service ?? (await serviceOf(subject.namespace, subject.route));
+  const now = await gather(subject, service, period, signal);
+  const from = now.from - Math.max(lookback, period.to - period.from);
+  const before = await gather(subject, service, { from, to: now.from }, signal);
+  const instances = slowInstances(now, before);
+  const unexplained = async (route: Finding) => {
+    const { namespace } = route.suspect,
+      own = await serviceOf(namespace, route.suspect.route);
+    const explains = (f: Finding) => f.suspect.namespace === namespace && f.suspect.service === own && delay(f) > delay(route) / 2;
+    return instances.some(explains) ? [] : [route];
+  };
+  const routes = await Promise.all(ranked(slowRoutes(now, before)).slice(0, maxSlowRoutes).map(unexplained));
+  return { findings: [...failures(now, before), ...instances, ...routes.flat()], now, before };
 }
 
 /** The three most frequent values, as in "globex (12), acme (3) and 2 more". */
@@ -37,43 +44,67 @@ function mostFrequent(values: (string | undefined)[]): string {
   return top.map(([value, n]) => (n === values.length ? value : `${value} (${n})`)).join(", ") + more;
 }
 
-/** A button that summarizes a cause: what failed, why, for whom and when. If `partial`, records are missing. */
-export function causeEntry(cause: Cause, partial: boolean, open: (seen: Seen) => void): HTMLElement {
-  const [last] = cause,
-    callers = mostFrequent(cause.map(caller));
+function label({ suspect: { status = 0 }, events, slow }: Finding): string {
+  if (slow) return "Slow";
+  if (status < 400) return `${status} after retry`;
+  return events.length || status % 100 ? String(status) : `${status / 100}xx`;
+}
+
+function trend(f: Finding): string {
+  if (!rise(f)) return "no rise";
+  if (f.slow) return "slower";
+  return f.expected ? `up from about ${amount(f.expected)}` : "new";
+}
+
+/** A button that summarizes a finding: what failed, why, for whom and when. `compared` is false without earlier traffic. */
+export function causeEntry(f: Finding, compared: boolean, open: () => void): HTMLElement {
+  const { suspect, events, slow } = f,
+    common = (field: (seen: Seen) => string | undefined) => mostFrequent(events.map(field)),
+    callers = common(caller),
+    n = Math.max(1, Math.round(f.count));
   const line = (name: string, value: Child) => value && h("small", {}, `${name} `, h("b", {}, value));
+  const reason = slow ? `${slow.percentile} ${took(slow.now)}; ${took(slow.usual)} ${slow.against}` : suspect.reason;
+  // With discovery, one URL has several addresses.
+  const addresses = suspect.status! >= 400 && suspect.outcome !== "script" && common((seen) => seen.upstream);
   return h(
     "button",
-    { type: "button", class: "entry", on: { click: () => open(last) } },
+    { type: "button", class: "entry", on: { click: open } },
     h(
       "span",
       { class: "entry-head" },
-      h(
-        "span",
-        { class: `badge ${statusClass(last.status!) || "warn"}` },
-        last.status! < 400 ? `${last.status} after retry` : last.status,
-      ),
-      h("b", {}, qualified(last.namespace, last.route ?? "(no route)")),
-      h("span", { class: "muted" }, count(cause.length, "request")),
+      h("span", { class: `badge ${statusClass(suspect.status ?? 0) || "warn"}` }, label(f)),
+      h("b", {}, qualified(suspect.namespace, suspect.route ?? suspect.service ?? "(no route)")),
+      h("span", { class: "muted" }, n !== events.length && "about ", count(n, "request")),
     ),
-    last.reason && h("span", { class: "reason clamp" }, last.reason),
-    line("Upstream", last.failedUpstream),
-    line("Policy", last.policy),
-    line("Canary", last.canary),
-    callers ? line("Consumer", callers) : line("Client", mostFrequent(cause.map((seen) => seen.client))),
-    line("Path", mostFrequent(cause.map((seen) => seen.path))),
-    h("small", {}, partial && "Stored details: ", [...new Set([clock(cause.at(-1)!.time), clock(last.time)])].join(" to ")),
+    reason && h("span", { class: "reason clamp" }, reason),
+    line("Trend", compared && trend(f)),
+    line("Upstream", slow ? suspect.service && (suspect.upstream ?? "all") : suspect.failedUpstream),
+    line("Address", addresses && !suspect.failedUpstream?.includes(addresses) && addresses),
+    line("Policy", suspect.policy),
+    line("Canary", suspect.canary),
+    callers ? line("Consumer", callers) : line("Client", common((seen) => seen.client)),
+    line("Path", common((seen) => seen.path)),
+    events.length > 0 &&
+      h(
+        "small",
+        {},
+        n > events.length && "Stored details: ",
+        [...new Set([clock(events.at(-1)!.time), clock(events[0]!.time)])].join(" to "),
+      ),
   );
 }
-
-/** What is known about a failure: a stored request, or only the route or service that counted it. */
-export type Suspect = Partial<Seen>;
 
 /** The fields of a route, service or namespace that name what it depends on. */
 interface Uses {
   service?: string;
   modules?: string[];
   use?: { module?: string }[];
+  credential?: { secret?: string };
+  clientCertificate?: string;
+}
+
+function usesOf(signal: AbortSignal, kind: string, ...path: string[]): Promise<Uses> {
+  return data<Uses>(api(kind, ...path), { signal }).catch(() => ({})); // it may be deleted
 }
 
 /**
@@ -83,26 +114,26 @@ interface Uses {
 export async function involving(seen: Suspect, signal: AbortSignal): Promise<(t: Transaction) => boolean> {
   const { namespace = "", policy } = seen;
   if (seen.canary) return (t) => !!t.canary && (t.canary.namespace || namespace) === namespace;
-  const load = (kind: string, ...path: string[]): Promise<Uses> =>
-    data<Uses>(api(kind, ...path), { signal }).catch(() => ({})); // it may be deleted
-  const route = seen.route ? await load("route", namespace, seen.route) : {};
+  const route: Uses = seen.route ? await usesOf(signal, "route", namespace, seen.route) : {};
+  const serviceName = seen.service ?? route.service;
+  const service: Uses = serviceName ? await usesOf(signal, "service", namespace, serviceName) : {};
   const names: Record<string, (string | undefined)[]> = {
     route: [seen.route],
     service: [seen.service, route.service],
     module: [seen.module, ...(route.modules ?? []), ...(route.use ?? []).map((step) => step.module)],
     consumer: [seen.consumer],
+    secret: policy ? [] : [service.credential?.secret, service.clientCertificate],
     namespace: policy ? [namespace] : [],
   };
   const rejected = !!policy && [401, 403, 503].includes(seen.status!);
-  const inherited = rejected
-    ? await Promise.all([load("namespace", namespace), route.service ? load("service", namespace, route.service) : {}])
-    : [];
+  const inherited = rejected ? [await usesOf(signal, "namespace", namespace), service] : [];
   const steps = JSON.stringify([route, ...inherited].map((owner: Uses) => owner.use));
   const affects = ({ kind, key, action }: Transaction["changes"][number]) => {
     if (names[kind]?.includes(key.name)) return true;
     if (!rejected) return false;
     if (kind === "secret") return steps.includes(JSON.stringify(key.name));
-    // A request with a key that is no longer valid has no consumer.
+    if (kind === "key" && seen.reason?.includes(`the key ${key.name} `)) return true;
+    // A request with a deleted or replaced key has no consumer.
     return (kind === "key" || kind === "consumer") && action !== "created" && !seen.consumer && policy.endsWith("-auth");
   };
   return (t) => t.changes.some((c) => (c.key.namespace ?? c.key.name) === namespace && affects(c));

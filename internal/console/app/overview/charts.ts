@@ -28,7 +28,7 @@ export class Charts {
   private readonly charts: TimeChart[];
 
   /** `noun` is what is counted: a service counts attempts. */
-  constructor(noun: string, actions: Pick<ChartOptions, "openPeriod" | "openMarkers">) {
+  constructor(noun: string, actions: Pick<ChartOptions, "openPeriod" | "openMarkers">, openLatency: (period: Period) => void) {
     this.noun = noun;
     this.charts = [
       new TimeChart({ title: noun, measures: [...failures, succeeded], ...counted, ...actions }),
@@ -41,6 +41,7 @@ export class Charts {
         formatTick: (ns) => (ns ? took(ns).replace(/\.0+ /, " ") : "0"),
         least: 4e5,
         ...actions,
+        openPeriod: openLatency,
       }),
     ];
     this.element = h("div", { class: "charts" }, ...this.charts.map((chart) => chart.element));

@@ -58,10 +58,14 @@ export class Dashboard {
     this.range = fixed || steps.has(range) ? range : "1h";
     const name = route ?? service,
       kind = route ? "route" : "service";
-    this.charts = new Charts(this.subject.service ? "Attempts" : "Requests", {
-      openPeriod: (period) => this.inspector.showPeriod(period, name ? term : ""),
-      openMarkers: (markers) => this.inspector.showMarkers(markers),
-    });
+    this.charts = new Charts(
+      this.subject.service ? "Attempts" : "Requests",
+      {
+        openPeriod: (period) => this.inspector.showPeriod(period, name ? term : ""),
+        openMarkers: (markers) => this.inspector.showMarkers(markers),
+      },
+      (period) => this.inspector.showPeriod(period, name ? term : "", true),
+    );
     const ranges = [...steps.keys()].map((key): [string, string] => [key, key]);
     if (fixed) ranges.unshift([range, periodText(fixed)]);
     const choose = (chosen: string) => {

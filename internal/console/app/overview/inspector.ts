@@ -1,24 +1,17 @@
 import { periodText } from "../shared/axes.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
-import { Filter, type Period, periodQuery, periodSegment } from "../shared/filter.ts";
+import { Filter, type Period, periodQuery, periodSegment, term } from "../shared/filter.ts";
 import { amount, clock, count } from "../shared/format.ts";
 import type { Marker } from "../shared/markers.ts";
-import {
-  type Counts,
-  errors,
-  type Failures,
-  type Query,
-  type Ranking,
-  stats,
-  type TimeSeries,
-} from "../shared/metrics.ts";
-import type { Seen } from "../shared/stream.ts";
+import { errors, stats, type TimeSeries } from "../shared/metrics.ts";
 import { changePanel, type Transaction } from "../views/transaction.ts";
 import { requestPanel } from "../views/request.ts";
-import { type Cause, causeEntry, causes, involving, type Suspect } from "./causes.ts";
+import { causeEntry, diagnose, involving } from "./causes.ts";
 import { changeList, type ChangeLog } from "./changes.ts";
+import { like } from "./evidence.ts";
+import { type Finding, ranked, type Suspect } from "./findings.ts";
+import { instanceTable } from "./instances.ts";
 import { onset } from "./onset.ts";
-import { ranking } from "./ranking.ts";
 
 /** How many causes the panel lists, and how many changes of a marker. */
 const maxCauses = 10,
@@ -31,7 +24,7 @@ export interface InspectorOptions {
   reverted(): void;
 }
 
-/** Inspector is the overview's side panel: the failed requests of a period and the changes before them. */
+/** Inspector is the overview's side panel: the failed and slow requests of a period and the changes before them. */
 export class Inspector {
   readonly element = h("aside", { class: "panel inspector", hidden: true, tabindex: -1, "aria-label": "Details" });
   private readonly options: InspectorOptions;
@@ -50,8 +43,8 @@ export class Inspector {
     if (this.opener instanceof HTMLElement) this.opener.focus({ preventScroll: true });
   }
 
-  /** Shows the failed requests of a period. `subject` is a filter term, or empty. */
-  showPeriod(period: Period, subject: string) {
+  /** Shows the suspects of a period. `subject` is a filter term, or empty. */
+  showPeriod(period: Period, subject: string, slowFirst = false) {
     const body = h("div", { "aria-busy": "true" }, h("p", { class: "muted" }, "Loading …"));
     const links = h("p", { class: "links" });
     const title = periodText(period) + (subject && ` · ${subject.replace(":", " ")}`);
@@ -59,7 +52,7 @@ export class Inspector {
     this.show(page);
     this.options.select(period);
     const { signal } = this.loading;
-    this.failures(period, subject, links, signal, () => this.show(page))
+    this.suspects(period, subject, slowFirst, links, signal, () => this.show(page))
       .catch((e: Error) => [h("p", { class: "bad", role: "alert" }, e.message)])
       .then((content) => {
         fill(body, ...content);
@@ -108,56 +101,54 @@ export class Inspector {
     );
   }
 
-  private async failures(
+  private async suspects(
     period: Period,
     subject: string,
+    slowFirst: boolean,
     links: HTMLElement,
     signal: AbortSignal,
     back: () => void,
   ): Promise<Child[]> {
-    const query: Query = { ...new Filter(subject).query, ...periodQuery(period) },
-      { namespace, route, service } = query;
-    const [{ events, missing }, { total }] = await Promise.all([
-      stats<Failures>("failures", { ...query, limit: "1000" }, signal),
-      stats<TimeSeries>("", query, signal),
+    const { query } = new Filter(subject),
+      { service } = query;
+    const [{ findings, now, before }, { total }] = await Promise.all([
+      diagnose(query, period, signal),
+      stats<TimeSeries>("", { ...query, ...periodQuery(period) }, signal),
     ]);
     fill(links, ...actions(period, subject));
-    const groups = causes(events),
-      failed = groups[0]?.[0];
-    // Nodes drop the details of old failures, but their counts still name the routes.
-    const partial = events.length < errors(total);
-    const counted = partial && !subject ? await stats<Ranking>("routes", { ...query, limit: "5" }, signal) : undefined;
-    const worst = counted?.rows.find((row) => row.name && errors(row) > 0);
-    const suspect: Suspect | undefined =
-      worst && (!failed || (failed.status! < 500 && worst.status["5xx"] > 0))
-        ? { namespace: worst.namespace, route: worst.name, status: typicalStatus(worst) }
-        : (failed ?? (subject ? { namespace, route, service, status: typicalStatus(total) } : undefined));
+    const { events, missing } = now,
+      partial = events.length < errors(total),
+      groups = ranked(findings, slowFirst),
+      [first] = groups;
     const began =
-      suspect && (failed || partial)
-        ? await onset(suspect, suspect === failed ? groups[0] : undefined, period, signal)
+      first && !first.slow
+        ? await onset(first.suspect, first.events.length ? first.events : undefined, period, signal)
         : undefined;
-    const table = ranking("route", (term) => this.showPeriod(period, term));
-    if (counted) table.draw(counted);
-    const openRequest = (seen: Seen) =>
-      this.show(
-        requestPanel(seen, () => this.close()),
-        back,
-      );
-    const list = (some: Cause[]) =>
-      h("ul", { class: "entries causes" }, ...some.map((cause) => h("li", {}, causeEntry(cause, partial, openRequest))));
+    const about: Suspect = first?.suspect ?? { namespace: query.namespace, route: query.route, service };
+    const instances = now.instances.filter((row) => row.namespace === about.namespace && row.name === about.service);
+    // If another upstream serves the same requests well, the route and its modules are not the cause.
+    const isolated = about.failedUpstream && !about.canary && instances.some((row) => !like(about.status!, row));
+    const suspect = isolated ? { namespace: about.namespace, service: about.service } : first || subject ? about : undefined;
+    const open = ({ events: [seen], suspect: { namespace = "", route, service } }: Finding) => {
+      const name = route ?? service;
+      if (seen) this.show(requestPanel(seen, () => this.close()), back);
+      else if (name) this.showPeriod(period, term(route ? "route" : "service", namespace, name), slowFirst);
+    };
+    const entry = (f: Finding) => h("li", {}, causeEntry(f, before.requests > 0, () => open(f)));
+    const list = (some: Finding[]) => h("ul", { class: "entries causes" }, ...some.map(entry));
     return [
       missing.length > 0 && h("p", { class: "warn" }, `Missing: the requests of ${missing.join(", ")}.`),
-      h("h3", {}, "Failed requests"),
+      h("h3", {}, "Suspects"),
       h(
         "p",
         { class: "muted" },
+        first?.slow && `${about.upstream ?? about.service ?? about.route} was slow. `,
         `${amount(errors(total))} of ${count(total.requests, service ? "attempt" : "request")} failed.`,
         partial &&
           (events.length
             ? ` Details of ${amount(events.length)} are available.`
             : " Newer failures have replaced their details."),
       ),
-      counted && h("div", { class: "ranking" }, table.body),
       list(groups.slice(0, 3)),
       groups.length > 3 &&
         h(
@@ -167,6 +158,8 @@ export class Inspector {
           list(groups.slice(3, maxCauses)),
           groups.length > maxCauses && h("p", { class: "muted" }, "List the requests to see the others."),
         ),
+      instances.length > 0 && h("h3", {}, `Upstreams of ${about.service}`),
+      instances.length > 0 && instanceTable(instances),
       h("h3", {}, "Changes before"),
       began !== undefined &&
         h("p", { class: "muted began" }, `The failures had begun by ${clock(new Date(began).toISOString())}.`),
@@ -199,11 +192,6 @@ export class Inspector {
         : later.includes(t) && h("span", { class: "badge" }, "after the failures began");
     return changeList(listed, (index) => this.showChange(index, back), note);
   }
-}
-
-/** A status that stands for the failures among counts, server errors first. */
-function typicalStatus({ status, throttled }: Counts): number {
-  return status["5xx"] ? 500 : throttled * 2 > status["4xx"] ? 429 : 400;
 }
 
 /** A period with some context: at least five minutes around its middle. */

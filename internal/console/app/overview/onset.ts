@@ -1,21 +1,17 @@
 import { ended, type Period, periodQuery } from "../shared/filter.ts";
 import { type Counts, type Failures, stats, type TimeSeries } from "../shared/metrics.ts";
-import type { Cause, Suspect } from "./causes.ts";
-
-/** How far back the start of failures is looked for at least, in milliseconds. Nodes have their shortest steps for it. */
-const lookback = 50 * 60_000;
-
-/** Counts the failures that are like those with a status. A retried request is a failed attempt of its service. */
-function like(status: number, counts: Counts): number {
-  if (status === 429) return counts.throttled;
-  return status >= 400 && status < 500 ? counts.status["4xx"] - counts.throttled : counts.status["5xx"];
-}
+import type { Seen } from "../shared/stream.ts";
+import { like, lookback } from "./evidence.ts";
+import { causeOf, type Suspect } from "./findings.ts";
 
 /**
  * Returns the first point of the last run of failures. A point with less than a tenth of the run's failure rate is
- * healthy, and the run begins after enough healthy requests that five would have failed at that rate.
+ * healthy, and the run begins after enough healthy requests that five would have failed at that rate. Routine failures,
+ * at the lower quartile of all rates, are not part of the run.
  */
 function firstOfRun<T extends Counts>(points: T[], status: number): T | undefined {
+  const rates = points.filter((p) => p.requests).map((p) => like(status, p) / p.requests),
+    routine = rates.sort((a, b) => a - b)[rates.length >> 2] ?? 0;
   let first: T | undefined,
     failed = 0,
     requests = 0,
@@ -23,7 +19,7 @@ function firstOfRun<T extends Counts>(points: T[], status: number): T | undefine
   for (const point of [...points].reverse()) {
     const n = like(status, point),
       rate = requests && failed / requests;
-    if (n > (point.requests * rate) / 10) {
+    if (n > point.requests * (rate / 10 + (routine < rate / 3 ? 2 * routine : 0))) {
       [first, failed, requests, healthy] = [point, failed + n, requests + healthy + point.requests, 0];
     } else if (first && (healthy += point.requests) * rate >= 5) break;
   }
@@ -36,13 +32,13 @@ function firstOfRun<T extends Counts>(points: T[], status: number): T | undefine
  */
 export async function onset(
   suspect: Suspect,
-  cause: Cause | undefined,
+  cause: Seen[] | undefined,
   period: Period,
   signal: AbortSignal,
 ): Promise<number | undefined> {
   const { namespace, route, service, status = 500 } = suspect;
   const subject = route && status >= 400 ? { namespace, route } : { namespace, service };
-  const to = cause ? Math.ceil(ended(cause[0])) + 1 : period.to;
+  const to = cause ? Math.ceil(ended(cause[0]!)) + 1 : period.to;
   const range = periodQuery({ from: Math.min(period.from, to - lookback), to });
   const { points, step } = await stats<TimeSeries>("", { ...subject, ...range }, signal);
   const first = (subject.route || subject.service) && firstOfRun(points, status);
@@ -50,7 +46,8 @@ export async function onset(
   const from = Date.parse(first.time),
     bar = { from, to: Math.min(from + step / 1e6, period.to) };
   const { events } = await stats<Failures>("failures", { ...subject, ...periodQuery(bar), limit: "1000" }, signal);
-  const same = [...events, ...(cause ?? [])].filter((seen) => seen.status === status && ended(seen) >= from);
+  const matches = (seen: Seen) => (cause ? causeOf(seen) === causeOf(suspect) : seen.status === status);
+  const same = [...events, ...(cause ?? [])].filter((seen) => matches(seen) && ended(seen) >= from);
   const recorded = Math.min(period.to, ...same.map(ended));
   // If the bar has records of a similar status only, the run began with another cause.
   const other = cause && events.some((seen) => Math.floor(seen.status! / 100) === Math.floor(status / 100));

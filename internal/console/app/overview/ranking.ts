@@ -18,7 +18,7 @@ export function ranking(
     kind === "route" ? "Requests" : "Attempts",
     "5xx",
     "4xx",
-    "Failed",
+    "Errors",
     "p95",
   ];
   const row = (r: Ranking["rows"][number]) => {

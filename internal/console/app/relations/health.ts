@@ -1,7 +1,8 @@
 import { api, data } from "../shared/api.ts";
 import { badge, type Card, card, note } from "../shared/card.ts";
 import { type Child, h } from "../shared/dom.ts";
-import { clock, count } from "../shared/format.ts";
+import { clock, count, percent, took } from "../shared/format.ts";
+import { errors, type Ranked, type Ranking } from "../shared/metrics.ts";
 
 interface Upstream {
   url: string;
@@ -28,18 +29,23 @@ interface Health {
   missing?: string[];
 }
 
-/** Shows the health of each URL of a service. */
+/** Shows the health, errors and latency of each URL of a service. */
 export function healthCard(namespace: string, service: string, action?: Child): Card {
+  const query = new URLSearchParams({ namespace, service, since: "15m", limit: "1000" });
   return card({
     title: "Upstreams",
     action,
     live: true,
-    load: () => data<Health>(api("service", namespace, service, "health")),
+    load: () =>
+      Promise.all([
+        data<Health>(api("service", namespace, service, "health")),
+        data<Ranking>(`stats/instances?${query}`).then(({ rows }) => rows),
+      ]),
     render,
   });
 }
 
-function render({ checks, upstreams, problems = [], missing }: Health): Child[] {
+function render([{ checks, upstreams, problems = [], missing }, rows]: [Health, Ranked[]]): Child[] {
   const all = upstreams ?? [];
   const probed = checks?.includes("active") ?? false;
   const row = (upstream: Upstream) => {
@@ -55,6 +61,7 @@ function render({ checks, upstreams, problems = [], missing }: Health): Child[] 
       h("span", { class: "path" }, upstream.url),
       status(upstream, own, probed),
       details.length > 0 && note(details.join(" · ")),
+      ...rows.filter((r) => r.address === upstream.address).map(trafficLine),
       ...own.map(problemLine),
     );
   };
@@ -76,4 +83,9 @@ function status(upstream: Upstream, problems: Problem[], probed: boolean): HTMLE
 function problemLine({ node, since, error }: Problem): HTMLElement {
   const where = [node && `on ${node}`, since && `since ${clock(since)}`].filter(Boolean).join(" ");
   return note(h("span", { class: "bad" }, error), where && ` (${where})`);
+}
+
+function trafficLine(r: Ranked): HTMLElement {
+  const latency = r.p50 && r.p95 ? ` · median ${took(r.p50)} · p95 ${took(r.p95)}` : "";
+  return note(`Last 15 minutes: ${count(r.requests, "attempt")} · ${percent(errors(r), r.requests)} errors${latency}`);
 }

@@ -7,6 +7,7 @@ import type { Dependent } from "../shared/store.ts";
 import { accessCard } from "./access.ts";
 import { certificatesCard } from "./certificates.ts";
 import { healthCard } from "./health.ts";
+import { keyUseCard } from "./keyuse.ts";
 import { pipelineCard } from "./pipeline.ts";
 import { usageCard } from "./usage.ts";
 import { usersCard } from "./users.ts";
@@ -56,6 +57,8 @@ export function relations(kind: Kind, resource: Resource): Card[] {
         }),
         usageCard(namespace, name),
       ];
+    case "key":
+      return [keyUseCard(namespace, name)];
     case "domain":
       return isEverywhere() ? [certificatesCard(namespace, name)] : [];
     default:

@@ -8,6 +8,8 @@ export interface Counts {
   status: Record<"1xx" | "2xx" | "3xx" | "4xx" | "5xx", number>;
   /** The 429 responses among 4xx. */
   throttled: number;
+  /** The 499s among 4xx: the client left. */
+  canceled: number;
   p50?: number;
   p95?: number;
   p99?: number;
@@ -27,8 +29,12 @@ export interface TimeSeries extends Merged {
   total: Counts;
 }
 
+/** The counts of a route or a service, or with an address, of one upstream of that service. */
+export type Ranked = Counts & { namespace: string; name: string; address?: string };
+
 export interface Ranking extends Merged {
-  rows: (Counts & { namespace: string; name: string })[];
+  from: string;
+  rows: Ranked[];
 }
 
 export interface Failures extends Merged {
@@ -48,7 +54,7 @@ export function stats<T>(path: string, query: Query, signal: AbortSignal): Promi
   return data<T>(`stats${path && "/" + path}?${parameters}`, { signal });
 }
 
-/** Responses with a status of 400 or more. */
+/** What "Errors" means on every page: responses with a status of 400 or more. */
 export function errors(counts: Counts): number {
   return counts.status["4xx"] + counts.status["5xx"];
 }

@@ -6,8 +6,8 @@ export function eachSecond(second: number, value: (second: number) => number): n
   return Array.from({ length: span - 1 }, (_, i) => value(second - span + 2 + i));
 }
 
-/** Four classes of latencies for each doubling, from a microsecond to a minute. */
-const classes = 104;
+/** Four classes of latencies for each doubling, from a microsecond to three hours. */
+const classes = 134;
 
 function classOf(ns: number): number {
   return Math.min(classes - 1, Math.max(0, Math.round(4 * Math.log2(ns / 1000))));

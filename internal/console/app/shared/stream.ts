@@ -125,14 +125,15 @@ function take(batch: { events?: Seen[]; missed?: number }) {
 }
 
 function count(event: Seen, second: number) {
-  const failed = event.status! >= 500;
+  const failed = event.status! >= 400;
   const series = [total];
   if (event.namespace) series.push(namespaces.get(event.namespace));
   if (event.route) series.push(routes.get(`${event.namespace}/${event.route}`));
   for (const s of series) s.add(second, event.took ?? 0, failed);
   // A service is not to blame for a hook's error, but it is for an attempt that a retry has hidden.
+  const attemptFailed = !!event.failedUpstream || (failed && event.outcome === "client");
   if (event.service && (event.upstream || event.failedUpstream))
-    services.get(`${event.namespace}/${event.service}`).add(second, event.took ?? 0, !!event.failedUpstream);
+    services.get(`${event.namespace}/${event.service}`).add(second, event.took ?? 0, attemptFailed);
 }
 
 function tell(added: Seen[]) {

@@ -68,7 +68,7 @@ export class TimeChart<P = Counts> {
         class: "plot",
         role: "slider",
         tabindex: 0,
-        "aria-label": `${options.title} over time${options.openPeriod ? "; Enter shows the failed requests" : ""}`,
+        "aria-label": `${options.title} over time${options.openPeriod ? "; Enter shows the suspects" : ""}`,
         "aria-valuemin": 0,
         "aria-valuenow": 0,
         on: {

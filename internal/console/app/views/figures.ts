@@ -34,7 +34,7 @@ export function figures(): { element: HTMLElement; draw(): void } {
     fill(speed.value, count ? took(total.quantile(0.5, second, recent)) : "–");
     fill(speed.more, count ? `95 %: ${took(total.quantile(0.95, second, recent))}` : "");
     fill(errors.value, percent(total.failed(second, recent), count));
-    fill(errors.more, `${amount(total.failed(second, span - 1))} in 3 minutes`);
+    fill(errors.more, `4xx and 5xx, ${amount(total.failed(second, span - 1))} in 3 minutes`);
   };
   return { element: h("div", { class: "figures" }, rate.element, speed.element, errors.element), draw };
 }

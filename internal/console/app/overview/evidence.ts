@@ -1,0 +1,59 @@
+import { type Period, periodQuery } from "../shared/filter.ts";
+import { type Counts, type Failures, type Query, type Ranked, type Ranking, stats } from "../shared/metrics.ts";
+import type { Seen } from "../shared/stream.ts";
+
+/** The least length of the time that a period is compared with, in milliseconds. Nodes have their shortest steps for it. */
+export const lookback = 50 * 60_000;
+
+/** What the nodes know about a period. The counts are complete, but the failed requests may be a sample. */
+export interface Evidence {
+  /** The start of the counts, which may be before the period. */
+  from: number;
+  requests: number;
+  routes: Ranked[];
+  instances: Ranked[];
+  events: Seen[];
+  missing: string[];
+}
+
+/** Loads the evidence about a route, a service or all traffic. The upstreams are limited to those of `service`, if it is set. */
+export async function gather(subject: Query, service: string | undefined, period: Period, signal: AbortSignal): Promise<Evidence> {
+  const range = { namespace: subject.namespace, ...periodQuery(period), limit: "1000" };
+  const [failures, ranked, upstreams] = await Promise.all([
+    stats<Failures>("failures", { ...subject, ...range }, signal),
+    stats<Ranking>("routes", range, signal),
+    stats<Ranking>("instances", { ...range, service }, signal),
+  ]);
+  const routes = subject.service ? [] : ranked.rows.filter((row) => !subject.route || row.name === subject.route),
+    instances = subject.route && !service ? [] : upstreams.rows;
+  return {
+    from: Date.parse(ranked.from),
+    requests: total(subject.service ? instances : routes),
+    routes,
+    instances,
+    events: failures.events,
+    missing: [...new Set([...failures.missing, ...upstreams.missing])],
+  };
+}
+
+export function total(rows: Counts[]): number {
+  return rows.reduce((n, row) => n + row.requests, 0);
+}
+
+/** The status that stands for all that are counted together with it. */
+export function classOf(status: number): number {
+  return status === 429 || status === 499 ? status : Math.min(500, status - (status % 100));
+}
+
+/** Counts the failures in the class of a status. A retried request is a failed attempt of its service. */
+export function like(status: number, counts: Counts): number {
+  if (status === 429) return counts.throttled;
+  if (status === 499) return counts.canceled;
+  return classOf(status) === 400 ? counts.status["4xx"] - counts.throttled - counts.canceled : counts.status["5xx"];
+}
+
+export function grouped<T>(items: T[], key: (item: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const item of items) if (!groups.get(key(item))?.push(item)) groups.set(key(item), [item]);
+  return groups;
+}

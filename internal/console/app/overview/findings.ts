@@ -1,0 +1,123 @@
+import type { Ranked } from "../shared/metrics.ts";
+import type { Seen } from "../shared/stream.ts";
+import { classOf, type Evidence, grouped, like, total } from "./evidence.ts";
+
+/** What is known about a failure or a delay: a stored request, or only the route or upstream that counted it. */
+export type Suspect = Partial<Seen>;
+
+/** A group of failed or slow requests. */
+export interface Finding {
+  suspect: Suspect;
+  /** The stored requests, newest first. There may be none. */
+  events: Seen[];
+  /** How many requests are affected, and how many would be at the rate of the time before. Both can be estimates. */
+  count: number;
+  expected: number;
+  slow?: { percentile: string; now: number; usual: number; against: string };
+}
+
+/** Is equal for requests that failed for the same reason. Only the reasons of guards are regular enough to compare. */
+export function causeOf(seen: Suspect): string {
+  const reason = seen.policy && [401, 403].includes(seen.status!) && seen.reason?.replace(/\d+/g, "");
+  return JSON.stringify([seen.status, seen.namespace, seen.route, seen.policy, seen.failedUpstream, seen.canary, reason]);
+}
+
+const counterOf = ({ namespace = "", route = "", status }: Suspect) => `${namespace}/${route}/${classOf(status!)}`;
+const nameOf = (row: Ranked) => `${row.namespace}/${row.name}`;
+
+/** Divides the failures that each route has counted among the causes of its stored requests. */
+function tally({ events, routes }: Evidence): Finding[] {
+  const stored = grouped(events, counterOf),
+    scale = new Map<string, number>(),
+    found: Finding[] = [];
+  for (const row of routes) {
+    for (const status of [500, 499, 429, 400]) {
+      const suspect = { namespace: row.namespace, route: row.name || undefined, status },
+        count = like(status, row),
+        known = stored.get(counterOf(suspect));
+      if (known) scale.set(counterOf(suspect), Math.max(1, count / known.length));
+      else if (count) found.push({ suspect, events: [], count, expected: 0 });
+    }
+  }
+  for (const same of grouped(events, causeOf).values()) {
+    const suspect = same[0]!;
+    found.push({ suspect, events: same, count: same.length * (scale.get(counterOf(suspect)) ?? 1), expected: 0 });
+  }
+  return found;
+}
+
+/** Groups the failed requests of a period, and compares their share of the traffic with the time before. */
+export function failures(now: Evidence, before: Evidence): Finding[] {
+  const earlier = grouped(tally(before), (f) => counterOf(f.suspect)),
+    growth = before.requests && now.requests / before.requests;
+  return tally(now).map((f) => {
+    const same = (earlier.get(counterOf(f.suspect)) ?? []).filter(
+      (old) => !old.events.length || !f.events.length || causeOf(old.suspect) === causeOf(f.suspect),
+    );
+    return { ...f, expected: growth * same.reduce((n, old) => n + old.count, 0) };
+  });
+}
+
+/** Each percentile with the share of requests that count as affected when it rises. */
+const percentiles = [
+  ["p50", "Median", 1],
+  ["p95", "p95", 0.2],
+  ["p99", "p99", 0.03],
+] as const;
+
+/** Returns a finding if a percentile of a row is twice that of a reference, and 20 ms more. */
+function slower(suspect: Suspect, row: Ranked, reference: Ranked | undefined, against: string): Finding | undefined {
+  for (const [field, percentile, share] of percentiles) {
+    const now = row[field] ?? 0,
+      usual = reference?.[field] ?? Infinity;
+    if (now >= 2 * usual && now - usual >= 20e6)
+      return { suspect, events: [], count: row.requests * share, expected: 0, slow: { percentile, now, usual, against } };
+  }
+  return undefined;
+}
+
+/** Finds the upstreams that are slower than before, or than their peers. If all of a service are, it finds the service. */
+export function slowInstances(now: Evidence, before: Evidence): Finding[] {
+  const earlier = grouped(before.instances, nameOf);
+  return [...grouped(now.instances, nameOf)].flatMap(([name, rows]): Finding[] => {
+    const working = rows.filter((row) => row.status["5xx"] * 2 < row.requests).sort((a, b) => (a.p50 ?? 0) - (b.p50 ?? 0)),
+      peer = working[(working.length - 1) >> 1];
+    const found = rows.flatMap((row): Finding[] => {
+      const suspect = { namespace: row.namespace, service: row.name, upstream: row.address },
+        own = earlier.get(name)?.find((old) => old.address === row.address),
+        risen = slower(suspect, row, own ?? earlier.get(name)?.[0], "before"),
+        behind = slower(suspect, row, peer, `on ${peer?.address}`);
+      return risen ? [risen] : behind ? [{ ...behind, expected: own ? behind.count : 0 }] : [];
+    });
+    const [first] = ranked(found);
+    if (!first || rows.length < 2 || found.length < rows.length || found.some((f) => delay(f) < delay(first) / 2)) return found;
+    const count = Math.min(total(rows), first.count * rows.length);
+    return [{ ...first, suspect: { ...first.suspect, upstream: undefined }, count }];
+  });
+}
+
+export function slowRoutes(now: Evidence, before: Evidence): Finding[] {
+  const earlier = grouped(before.routes, nameOf);
+  return now.routes
+    .filter((row) => row.name)
+    .flatMap((row) => slower({ namespace: row.namespace, route: row.name }, row, earlier.get(nameOf(row))?.[0], "before") ?? []);
+}
+
+/** By how many nanoseconds the requests of a finding are late. */
+export function delay({ slow }: Finding): number {
+  return slow ? slow.now - slow.usual : 0;
+}
+
+/** How many more requests are affected than chance explains, at two standard deviations. */
+export function rise({ count, expected }: Finding): number {
+  return Math.max(0, count - expected - 2 * Math.sqrt(expected));
+}
+
+/**
+ * Sorts findings by their rise. Their size counts a little too, for an incident that is older than the time compared
+ * with. A slow request weighs at most half as much as a failed one.
+ */
+export function ranked(findings: Finding[], slowFirst = false): Finding[] {
+  const score = (f: Finding) => (rise(f) + f.count / 50) * (f.slow ? Math.min(0.5, delay(f) / 2e9) : 1);
+  return [...findings].sort((a, b) => (slowFirst && Number(!!b.slow) - Number(!!a.slow)) || score(b) - score(a));
+}

@@ -1,0 +1,76 @@
+package traffic
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+)
+
+// coarseCounts are [Counts] with the buckets of [Bounds], and one without an upper bound. Files of format 1 have them,
+// and the nodes that write such files exchange them.
+type coarseCounts [firstBucket + len(Bounds) + 1]uint64
+
+func (c *Counts) coarse() (out coarseCounts) {
+	copy(out[:], c[:firstBucket])
+	for bucket, n := range c[firstBucket:] {
+		i, _ := slices.BinarySearch(Bounds[:], upperBound(bucket))
+		out[firstBucket+i] += n
+	}
+	return out
+}
+
+// fine spreads the requests of each bucket evenly over its range. [Counts.coarse] reverses that exactly.
+func (c *coarseCounts) fine() (out Counts) {
+	copy(out[:], c[:firstBucket])
+	var lower time.Duration
+	for i, upper := range Bounds {
+		if left := c[firstBucket+i]; left > 0 {
+			density, last := float64(left)/float64(upper-lower), bucketOf(upper)
+			for bucket := bucketOf(lower + 1); bucket <= last; bucket++ {
+				above := min(uint64(density*float64(upper-upperBound(bucket))+.5), left)
+				out[firstBucket+bucket], left = left-above, above
+			}
+		}
+		lower = upper
+	}
+	out[firstBucket+bucketOf(lower+1)] = c[len(c)-1]
+	return out
+}
+
+// upgrade converts the data of a frame from format 1, and reports whether it is valid. In that format, a record has
+// the distance to the previous ID, a bit mask of the columns that are not zero, and their values.
+func (w *writer) upgrade(f *frame) bool {
+	r := reader{rest: f.Data}
+	for len(r.rest) > 0 {
+		var c coarseCounts
+		r.id += uint32(r.number())
+		mask := r.number()
+		if mask>>len(c) != 0 {
+			return false
+		}
+		for ; mask != 0; mask &= mask - 1 {
+			c[bits.TrailingZeros64(mask)] = r.number()
+		}
+		fine := c.fine()
+		w.write(r.id, &fine)
+	}
+	f.Data = w.finish()
+	return !r.damaged
+}
+
+// convert returns a response with another type of counts.
+func convert[A, B any](in *responseOf[A], counts func(*A) B) *responseOf[B] {
+	out := &responseOf[B]{
+		Timeline: timelineOf[B]{Start: in.Timeline.Start, Step: in.Timeline.Step},
+		Ranking:  rankingOf[B]{From: in.Ranking.From, To: in.Ranking.To, Truncated: in.Ranking.Truncated},
+		Failures: in.Failures, Upstreams: in.Upstreams, Certificates: in.Certificates, KeysUsed: in.KeysUsed, More: in.More, id: in.id,
+	}
+	for i := range in.Timeline.Points {
+		out.Timeline.Points = append(out.Timeline.Points, counts(&in.Timeline.Points[i]))
+	}
+	for i := range in.Ranking.Rows {
+		row := &in.Ranking.Rows[i]
+		out.Ranking.Rows = append(out.Ranking.Rows, rowOf[B]{row.Key, counts(&row.Counts)})
+	}
+	return out
+}

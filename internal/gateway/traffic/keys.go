@@ -1,0 +1,124 @@
+package traffic
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// maxKeys bounds the API keys whose last use a node remembers. Beyond it, the least recently used tenth is dropped.
+	maxKeys = 1_000_000
+	// keysPerMessage keeps a query within the size limit of messages between nodes.
+	keysPerMessage = 50_000
+)
+
+// KeyID identifies an API key by its namespace and its stored hash, so a key that gets a new value starts as unused.
+func KeyID(namespace, hash string) uint64 {
+	digest := sha256.Sum256([]byte(namespace + "/" + hash))
+	return binary.BigEndian.Uint64(digest[:])
+}
+
+// keyLog has the last use of API keys on this node.
+type keyLog struct {
+	mu      sync.Mutex
+	used    map[uint64]int64 // in Unix seconds, by KeyID
+	changes atomic.Uint64
+}
+
+type keyTime struct {
+	ID   uint64
+	Used int64
+}
+
+// KeyUsed records the use of an API key at a time in Unix seconds. The recorder may be nil.
+func (r *Recorder) KeyUsed(id uint64, at int64) {
+	if r == nil {
+		return
+	}
+	l := &r.keys
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.used == nil {
+		l.used = map[uint64]int64{}
+	}
+	l.used[id] = at
+	l.changes.Add(1)
+	if len(l.used) > maxKeys {
+		all := l.entries()
+		slices.SortFunc(all, func(a, b keyTime) int { return cmp.Compare(a.Used, b.Used) })
+		for _, key := range all[:maxKeys/10] {
+			delete(l.used, key.ID)
+		}
+	}
+}
+
+// entries returns all keys. The caller holds mu.
+func (l *keyLog) entries() []keyTime {
+	all := make([]keyTime, 0, len(l.used))
+	for id, at := range l.used {
+		all = append(all, keyTime{id, at})
+	}
+	return all
+}
+
+func (l *keyLog) list() []keyTime {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.entries()
+}
+
+func (l *keyLog) find(ids []uint64) []int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	used := make([]int64, len(ids))
+	for i, id := range ids {
+		used[i] = l.used[id]
+	}
+	return used
+}
+
+// KeyUse says when an API key was last used.
+type KeyUse struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	Consumer  string `json:"consumer"`
+	// LastUsed is zero if no node has recorded a use.
+	LastUsed time.Time `json:"lastUsed,omitzero"`
+	// ID is the result of [KeyID].
+	ID uint64 `json:"-"`
+}
+
+// KeyUses lists API keys by namespace and name.
+type KeyUses struct {
+	Keys    []KeyUse `json:"keys"`
+	Missing []string `json:"missing"`
+}
+
+// Keys returns the selected API keys with their last use on any node.
+func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
+	keys, err := r.Node.Keys(ctx, &q)
+	if err != nil {
+		return KeyUses{}, err
+	}
+	p := r.poll()
+	for some := range slices.Chunk(keys, keysPerMessage) {
+		ids := make([]uint64, len(some))
+		for i := range some {
+			ids[i] = some[i].ID
+		}
+		for _, n := range p.ask(ctx, topicKeys, Query{KeyIDs: ids}) {
+			for i, at := range n.KeysUsed {
+				if i < len(some) && at != 0 && unix(at).After(some[i].LastUsed) {
+					some[i].LastUsed = unix(at)
+				}
+			}
+		}
+	}
+	return KeyUses{append([]KeyUse{}, keys...), p.missing}, nil
+}

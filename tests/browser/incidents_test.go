@@ -1,0 +1,166 @@
+package browser
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+const (
+	shopKey    = "globex-0123456789abcdefgh"
+	shopSecret = "0123456789abcdef0123456789abcdef"
+	shopRoute  = `{"paths": ["/orders"], "service": "app", "modules": ["hook"],
+		"use": [{"jwt": {"secret": "signing"}}, {"key-auth": {"key_header": "X-Api-Key"}}%s]}`
+	barWidth = 10 * time.Second
+)
+
+// incidentShop is a namespace with two instances of a service, and a route that is always over its rate limit.
+type incidentShop struct {
+	name      string
+	c         *harness.Caddy
+	good, bad string // addresses
+	broken    atomic.Bool
+	clients   sync.Map // a context.CancelFunc for each query
+}
+
+type incident struct {
+	name     string
+	instance func(*incidentShop, http.ResponseWriter, *http.Request) // replaces one instance; may be nil
+	// The change that causes it, if any.
+	kind, resource, body string
+	want                 string // in the first suspect
+}
+
+func (in incident) open(t *testing.T, c *harness.Caddy) *incidentShop {
+	t.Helper()
+	s := &incidentShop{name: in.name, c: c}
+	for _, address := range []*string{&s.good, &s.bad} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if address == &s.bad && in.instance != nil && s.broken.Load() {
+				in.instance(s, w, r)
+			}
+		}))
+		t.Cleanup(server.Close)
+		*address = server.Listener.Addr().String()
+	}
+	put(t, c, "namespace/"+s.name, `{}`)
+	for _, r := range [][3]string{
+		{"domain", "shop", `{"patterns": ["` + s.name + `.test"]}`},
+		{"service", "app", `{"urls": ["http://` + s.good + `", "http://` + s.bad + `"]}`},
+		{"module", "hook", moduleOf(`export const responseModifier = () => {};`)},
+		{"secret", "signing", `{"data": "` + shopSecret + `"}`},
+		{"consumer", "globex", `{}`},
+		{"key", "prod", `{"consumer": "globex", "value": "` + shopKey + `"}`},
+		{"route", "orders", fmt.Sprintf(shopRoute, "")},
+		{"route", "routine", `{"paths": ["/routine"], "service": "app", "use": [{"rate-limit": {"limit": 1, "window": "24h"}}]}`},
+		{"module", "hook", moduleOf(`export const responseModifier = () => { /* harmless */ };`)},
+	} {
+		put(t, c, r[0]+"/"+s.name+"/"+r[1], r[2])
+	}
+	return s
+}
+
+// traffic sends orders, and twice as many routine requests. It returns the bar in which most of the slower orders ended.
+func (s *incidentShop) traffic(t *testing.T) time.Time {
+	t.Helper()
+	encode := base64.RawURLEncoding.EncodeToString
+	token := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"ada","exp":%d}`, time.Now().Add(time.Hour).Unix()))
+	mac := hmac.New(sha256.New, []byte(shopSecret))
+	mac.Write([]byte(token))
+	header := http.Header{"Host": {s.name + ".test"}, "X-Api-Key": {shopKey}, "Authorization": {"Bearer " + token + "." + encode(mac.Sum(nil))}}
+	ended := make([]time.Time, 24)
+	var wg sync.WaitGroup
+	for i := range ended {
+		wg.Go(func() {
+			for _, path := range []string{"/orders", "/routine", "/routine"} {
+				ctx, leave := context.WithCancel(t.Context())
+				s.clients.Store(fmt.Sprint(i), leave)
+				_, err := harness.Do(ctx, harness.Request{Method: "GET", URL: fmt.Sprint(s.c.Site, path, "?", i), Header: header})
+				if leave(); err != nil && !errors.Is(err, context.Canceled) {
+					t.Error(err)
+				}
+				if path == "/orders" {
+					ended[i] = time.Now()
+				}
+			}
+		})
+	}
+	wg.Wait()
+	slices.SortFunc(ended, time.Time.Compare)
+	return ended[len(ended)*3/4].Truncate(barWidth)
+}
+
+// Each incident has fewer requests than the routine 429s beside it, and an unrelated change follows its cause.
+func TestFirstSuspect(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	incidents := []incident{
+		{name: "slow-instance", want: "Slow", instance: func(*incidentShop, http.ResponseWriter, *http.Request) { <-time.After(time.Second) }},
+		{name: "hanging-instance", want: "499", instance: func(s *incidentShop, _ http.ResponseWriter, r *http.Request) {
+			<-time.After(time.Second)
+			leave, _ := s.clients.Load(r.URL.RawQuery)
+			leave.(context.CancelFunc)()
+			<-r.Context().Done()
+		}},
+		{name: "failing-instance", want: "responded with 500", instance: func(_ *incidentShop, w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusInternalServerError)
+		}},
+		{"rotated-secret", nil, "secret", "signing", `{"data": "new` + shopSecret + `"}`, "signature"},
+		{"expired-key", nil, "key", "prod", `{"consumer": "globex", "value": "` + shopKey + `", "expiresAt": "2020-01-01T00:00:00Z"}`, "Consumer globex"},
+		{"low-limit", nil, "route", "orders", fmt.Sprintf(shopRoute, `, {"rate-limit": {"limit": 2, "window": "1h"}}`), "429orders"},
+		{"broken-module", nil, "module", "hook", moduleOf(`export const responseModifier = () => { throw new Error("no price list"); };`), "no price list"},
+		{"slow-module", nil, "module", "hook", moduleOf(`export const responseModifier = async () => { await new Promise((go) => setTimeout(go, 1000)); };`), "Sloworders"},
+	}
+	shops := make([]*incidentShop, len(incidents))
+	for i, in := range incidents {
+		shops[i] = in.open(t, c)
+		shops[i].traffic(t)
+	}
+	next := time.Now().Truncate(barWidth).Add(barWidth)
+	p := openConsole(t, b, c.Site)
+	<-time.After(time.Until(next))
+	if _, err := harness.Get(c.Admin + "/dgate/stats"); err != nil { // takes a sample, which ends the previous bar
+		t.Fatal(err)
+	}
+	for i, in := range incidents {
+		s := shops[i]
+		if s.broken.Store(true); in.kind != "" {
+			put(t, c, in.kind+"/"+s.name+"/"+in.resource, in.body)
+		}
+		put(t, c, "secret/"+s.name+"/unrelated", `{"data": "x"}`)
+		bar := s.traffic(t)
+		t.Run(in.name, func(t *testing.T) {
+			p := page{tab{t, p.ctx}}
+			p.visit("#/history")
+			p.choose(".switcher", s.name)
+			p.visit(fmt.Sprintf("#/overview/%d-%d", bar.UnixMilli(), bar.Add(barWidth).UnixMilli()))
+			p.see(".totals", "Requests")
+			p.do(chromedp.Focus(".plot"), chromedp.KeyEvent(kb.End), chromedp.KeyEvent(kb.Enter))
+			const first = ".inspector div > .causes > li:first-child"
+			p.see(first, in.want)
+			if in.instance == nil {
+				p.see(".inspector .changes li:first-child", "changed "+in.kind+" "+s.name+"/"+in.resource)
+				return
+			}
+			p.see(first, s.bad)
+			p.see(".inspector .instances", s.good)
+			p.see(".inspector .changes li:first-child", "created service")
+		})
+	}
+}
