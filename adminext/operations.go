@@ -109,6 +109,8 @@ func (d describer) nodeOperations() map[string]operation {
 		"GET /stats":              {"getStats", "Get traffic over time", period + "route service step", nil, d.ok(traffic.Series{})},
 		"GET /stats/routes":       {"rankRoutes", "Rank routes", period + "sort limit", nil, d.ok(traffic.Ranking{})},
 		"GET /stats/services":     {"rankServices", "Rank services", period + "sort limit", nil, d.ok(traffic.Ranking{})},
+		"GET /stats/instances":    {"rankInstances", "Rank the upstreams of services", period + "service sort limit", nil, d.ok(traffic.Ranking{})},
+		"GET /stats/keys":         {"listKeyUses", "List when keys were last used", "namespace consumer key", nil, d.ok(traffic.KeyUses{})},
 		"GET /stats/failures":     {"listFailures", "List failed requests", period + "route service status consumer limit", nil, d.ok(traffic.Failures{})},
 		"GET /stats/upstreams":    {"listUpstreamAlerts", "List unhealthy upstreams", "namespace", nil, d.ok(traffic.Upstreams{})},
 		"GET /stats/certificates": {"listCertificateAlerts", "List expiring certificates", "namespace", nil, d.ok(traffic.Certificates{})},

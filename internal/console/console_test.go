@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"io"
 	"net/http/httptest"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 func get(t *testing.T, name string, header ...string) *httptest.ResponseRecorder {
@@ -43,6 +46,36 @@ func TestServe(t *testing.T) {
 	}
 	if size > 200<<10 {
 		t.Errorf("the console has %d bytes on the wire", size)
+	}
+}
+
+// Every kind and built-in policy links to a page and a heading that exist.
+func TestDocsLinks(t *testing.T) {
+	source, err := sources.ReadFile("app/shared/docs.ts")
+	if err != nil {
+		t.Fatal(err)
+	}
+	linked := map[string]bool{}
+	for _, m := range regexp.MustCompile(`\["(.+)", "(.+\.md)#?(.*)"\]`).FindAllStringSubmatch(string(source), -1) {
+		linked[m[1]] = true
+		page, err := os.ReadFile("../../docs/" + m[2])
+		if err != nil || m[3] != "" && !strings.Contains(strings.ReplaceAll(strings.ToLower(string(page)), " ", "-"), "#-"+m[3]+"\n") {
+			t.Errorf("broken link %s: %v", m[0], err)
+		}
+	}
+	for _, k := range resource.All {
+		if !linked[k.Name] {
+			t.Errorf("kind %s has no link", k.Name)
+		}
+	}
+	policies, err := policyinfo.List()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range policies {
+		if !linked[p.Name] {
+			t.Errorf("policy %s has no link", p.Name)
+		}
 	}
 }
 

@@ -81,6 +81,9 @@ func TestConsole(t *testing.T) {
 		{"certificate", c.Site, consoleCertificate},
 		{"integers", c.Site, consoleIntegers},
 		{"commands", c.Site, consoleCommands},
+		{"options", c.Site, consoleOptions},
+		{"map values", c.Site, consoleMapValues},
+		{"new resources", c.Site, consoleNewResources},
 		{"switcher", c.Site, consoleSwitcher},
 		{"relations", "http://" + c.Raft, consoleRelations},
 		{"accessibility", c.Site, consoleAccessibility},
@@ -134,6 +137,7 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.do(chromedp.SendKeys(`[data-at="paths[0]"]`, kb.Home+"/{id:[0-9]{1,3}}/"))
 	p.choose("select.add", "cors")
 	p.fill("cors.origins[0]", "https://shop.example")
+	p.press(".offers button", "Condition")
 	p.do(chromedp.SendKeys(`[data-at="use[0]"] [data-at="when"]`, "method('GET')"))
 	p.checked()
 	p.see(".preview-body", "route default/ids is created")
@@ -273,6 +277,7 @@ func consoleDocument(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "collection/default/orders", `{}`)
 	put(t, c, "document/default/orders/"+url.PathEscape(evil), `{"number": 12345678901234567890, "state": "new"}`)
 	p.show("#/collection/default/orders")
+	p.see(".documents li", evil+`{"number":12345678901234567890`)
 	p.press(".head a", "Documents")
 	p.press(".row", evil)
 	p.see("h1", evil)

@@ -35,6 +35,7 @@ func consoleAccessibility(t *testing.T, c *harness.Caddy, p page) {
 
 	p.visit("#/route/mall/pay")
 	p.run(`(document.querySelectorAll("details").forEach((d) => (d.open = true)), "")`)
+	p.press(".offers button", "Headers")
 	p.replace("paths[0]", "pay")
 	p.see(".field .bad", "not a valid pattern")
 	p.audit("a form with an error")

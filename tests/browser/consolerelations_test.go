@@ -41,6 +41,8 @@ func consoleRelations(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".card a", "Service till")
 	p.texts("[aria-label=Routes] .row > :first-child", "hours|pay")
 	p.texts("[aria-label=Upstreams] .badge", "Healthy|Unhealthy")
+	p.show("#/service")
+	p.texts(".row .badge", "1 of 2 healthy")
 
 	p.show("#/consumer/mall/acme")
 	p.see("[aria-label=Keys] .row", "acme-prod")

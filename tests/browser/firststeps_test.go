@@ -53,7 +53,7 @@ func TestFirstSteps(t *testing.T) {
 		p := openConsole(t, b, c.Site)
 		p.do(chromedp.SendKeys("[name=url]", "ftp://wrong"))
 		p.press("button", "Create service and route")
-		p.see(".from-url .problem", "scheme")
+		p.see("[name=url] + .problem", "scheme")
 		enter(p, "url", upstream)
 		enter(p, "prefix", "shop/")
 		p.press("button", "Create service and route")

@@ -3,6 +3,7 @@ import { h } from "../shared/dom.ts";
 import { parse } from "../shared/json.ts";
 import { type Field, labelOf } from "../shared/registry.ts";
 import { area } from "./area.ts";
+import { syntaxError } from "./jsonsyntax.ts";
 import { readable, redacted, scalar } from "./values.ts";
 
 /** The control of a field. What it has marks with `data-at` where in the resource it is, for mistakes. */
@@ -12,6 +13,8 @@ export interface Control {
   group?: boolean;
   /** The element includes its labels and help. */
   labelled?: boolean;
+  /** The syntax of what is typed, shown in a corner of the input. */
+  format?: string;
   /** The value for the API, `undefined` if nothing is there. It throws an `Unreadable`. */
   value(): unknown;
   /** Shows its mistakes itself; none if there are none any more. */
@@ -22,11 +25,24 @@ export interface Control {
 
 /** What was typed is no value at all. */
 export class Unreadable extends Error {
-  readonly at: string;
+  readonly input: Element;
 
-  constructor(at: string, problem: string) {
+  constructor(input: Element, problem: string) {
     super(problem);
-    this.at = at;
+    this.input = input;
+  }
+}
+
+export function readInt(text: string, input: Element): unknown {
+  if (!/^-?\d+$/.test(text)) throw new Unreadable(input, "must be an integer");
+  return parse(String(BigInt(text)));
+}
+
+export function readJSON(text: string, input: Element): unknown {
+  try {
+    return parse(text);
+  } catch {
+    throw new Unreadable(input, `is not valid JSON: ${syntaxError(text)}`);
   }
 }
 
@@ -108,9 +124,7 @@ export function int(at: string, value: unknown, changed: () => void, placeholder
     element: text.element,
     value() {
       const digits = text.value() as string | undefined;
-      if (digits === undefined) return undefined;
-      if (!/^-?\d+$/.test(digits)) throw new Unreadable(at, "must be an integer");
-      return parse(String(BigInt(digits)));
+      return digits && readInt(digits, text.element);
     },
   };
 }
@@ -123,15 +137,16 @@ function intList(at: string, values: number[], changed: () => void): Control {
     value() {
       const items = (text.value() as string | undefined)?.split(/[\s,]+/).filter(Boolean);
       if (items?.some((item) => !/^\d+$/.test(item)))
-        throw new Unreadable(at, "must be integers, separated by commas");
+        throw new Unreadable(text.element, "must be integers, separated by commas");
       return items?.map(Number);
     },
   };
 }
 
-export function check(at: string, value: boolean, changed: () => void): Control {
+/** A checkbox. It has no value while it is in its default state. */
+export function check(at: string, value: boolean, changed: () => void, byDefault = false): Control {
   const element = h("input", { "data-at": at, type: "checkbox", checked: value, on: { change: changed } });
-  return { element, value: () => element.checked || undefined };
+  return { element, value: () => (element.checked === byDefault ? undefined : element.checked) };
 }
 
 /** A line for each text. There is always an empty one for the next; what is emptied goes. */
@@ -200,17 +215,8 @@ export function json(at: string, value: unknown, changed: () => void): Control {
     changed,
     3,
   );
-  return {
-    element,
-    value() {
-      if (!element.value.trim()) return undefined;
-      try {
-        return parse(element.value);
-      } catch (e) {
-        throw new Unreadable(at, `is not valid JSON: ${(e as Error).message}`);
-      }
-    },
-  };
+  element.className = "json";
+  return { element, format: "JSON", value: () => (element.value.trim() ? readJSON(element.value, element) : undefined) };
 }
 
 /** A text that the server never shows. */

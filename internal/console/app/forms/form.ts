@@ -1,8 +1,10 @@
 import type { FieldError } from "../shared/api.ts";
 import { fill, h } from "../shared/dom.ts";
 import { type Field, type Kind, labelOf, type Resource } from "../shared/registry.ts";
+import { credentialForm } from "./credential.ts";
 import { type Control, plainControl, Unreadable } from "./fields.ts";
 import { methodPicker } from "./methods.ts";
+import { reveal } from "./optional.ts";
 import { policyList } from "./policies.ts";
 import { proxyForm } from "./proxy.ts";
 import { createButton, suggestNames } from "./references.ts";
@@ -11,7 +13,16 @@ import { sourceEditor } from "./source.ts";
 import { written } from "./values.ts";
 
 /** Optional fields that a form shows even while they are empty. The others are under "More". */
-const prominent = ["hosts", "methods", "plan", "namespaces", "expiresAt", "use", "proxy"];
+const prominent: Record<string, string[]> = {
+  namespace: ["denyByDefault", "strictPaths", "use"],
+  service: ["requestTimeout", "totalTimeout", "use", "proxy"],
+  route: ["hosts", "methods", "public", "use"],
+  collection: ["schema", "visibility"],
+  document: ["expiresAt"],
+  consumer: ["plan"],
+  key: ["expiresAt"],
+  token: ["namespaces", "expiresAt"],
+};
 
 /** A form for a resource of any kind, made of what the registry says of its fields. */
 export class Form {
@@ -26,12 +37,11 @@ export class Form {
       controlOf(field, resource[field.name], changed, () => this.value()),
     ]);
     const given = written(kind, resource);
-    const namespace = () =>
-      String(this.controls.find(([f]) => f.name === "namespace")?.[1].value() ?? resource.name ?? "default");
+    const namespace = () => String(this.valueAt("namespace") ?? resource.name ?? "default");
     const isKey = (f: Field) => kind.keys.includes(f.name);
     const rank = (f: Field) => (isKey(f) ? 0 : f.name === "proxy" ? 2 : 1);
     const shown = this.controls.filter(([f]) => !(stored && isKey(f))).sort(([a], [b]) => rank(a) - rank(b));
-    const first = (f: Field) => f.required || f.name in given || f.refers || prominent.includes(f.name);
+    const first = (f: Field) => f.required || f.name in given || f.refers || prominent[kind.name]?.includes(f.name);
     const fieldRow = ([field, control]: [Field, Control]) => {
       const input = () => (control.element.lastElementChild ?? control.element) as HTMLInputElement;
       return row(
@@ -74,6 +84,11 @@ export class Form {
     return resource;
   }
 
+  /** The value of one field. */
+  valueAt(name: string): unknown {
+    return this.controls.find(([field]) => field.name === name)?.[1].value();
+  }
+
   /** Makes what fields show beside the form. */
   beside(): HTMLElement[] {
     return this.controls.flatMap(([, control]) => control.beside?.() ?? []);
@@ -98,21 +113,29 @@ export class Form {
       control.show(rest.filter((m) => m.field === field.name));
       rest = rest.filter((m) => m.field !== field.name);
     }
-    return rest.filter((mistake) => !this.mark(mistake));
+    return rest.filter((mistake) => !this.mark(this.narrow(mistake)));
+  }
+
+  /** Moves an error of a policy to the option that it begins with, as in "is invalid: limit is required". */
+  private narrow(error: FieldError): FieldError {
+    const [, name, problem] = /^(?:is invalid)?: ([^\s:,]+) ?([^]*)/.exec(error.problem) ?? [];
+    const field = `${error.field}.${name}`,
+      place = name && this.find(field);
+    return place && placeOf(place).startsWith(`${error.field}.`) ? this.narrow({ field, problem: problem! }) : error;
   }
 
   private mark(error: FieldError): boolean {
     const place = this.find(error.field);
-    const help = place?.closest(".field")?.querySelector(".help");
+    const help = place?.closest(".field, .policies > li")?.querySelector(":scope > :is(.below, details) > .help");
     if (!place || !help) return false;
     place.setAttribute("aria-invalid", "true");
     if (!this.helps.has(help)) {
       this.helps.set(help, [...help.childNodes]);
       fill(help);
     }
-    help.append(h("span", { class: "bad" }, `${subject(error, place)} ${error.problem}`), " ");
-    for (let outer = place.closest("details"); outer; outer = outer.parentElement!.closest("details"))
-      outer.open = true;
+    const text = subject(error, place) + (/^[:,]/.test(error.problem) ? "" : " ") + error.problem;
+    help.append(h("span", { class: "bad" }, text), " ");
+    reveal(help);
     return true;
   }
 
@@ -123,7 +146,7 @@ export class Form {
       length = 0;
     for (const element of this.element.querySelectorAll("[data-at]")) {
       const at = placeOf(element);
-      if (at === `${wanted}[0]`) return element; // the first input of a list stands for all
+      if (at === `${wanted}[0]` && element.matches("input")) return element; // the first input of a list stands for all
       if (at.length > length && wanted.startsWith(at) && /^$|^[.[]/.test(wanted.slice(at.length)))
         [best, length] = [element, at.length];
     }
@@ -133,7 +156,7 @@ export class Form {
 
 /** Whether an error says where in a form something cannot be read. */
 export function mistakeOf(error: unknown): FieldError | undefined {
-  return error instanceof Unreadable ? { field: error.at, problem: error.message } : undefined;
+  return error instanceof Unreadable ? { field: placeOf(error.input), problem: error.message } : undefined;
 }
 
 function placeOf(element: Element): string {
@@ -145,6 +168,7 @@ function placeOf(element: Element): string {
 function controlOf(field: Field, value: unknown, changed: () => void, resource: () => Resource): Control {
   if (field.name === "use") return policyList(field.name, value, changed);
   if (field.name === "methods") return methodPicker(field.name, (value ?? []) as string[], changed);
+  if (field.name === "credential") return credentialForm(field.name, value, changed);
   if (field.name === "proxy") return proxyForm(field, value, changed);
   if (field.type === "bytes") return sourceEditor(field.name, value as string | undefined, changed, resource);
   return plainControl(field, field.name, value, changed);
@@ -154,5 +178,5 @@ function controlOf(field: Field, value: unknown, changed: () => void, resource: 
 function subject({ field, value }: FieldError, place: Element): string {
   if (value) return JSON.stringify(value);
   const inside = field.slice(placeOf(place).length).replace(/^\./, "");
-  return inside || (place.closest(".field")?.querySelector(".name")?.textContent ?? field);
+  return inside || place.getAttribute("data-subject") || (place.closest(".field")?.querySelector(".name")?.textContent ?? field);
 }

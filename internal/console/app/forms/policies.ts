@@ -1,21 +1,36 @@
+import { policyDocs } from "../shared/docs.ts";
 import { button, fill, h } from "../shared/dom.ts";
-import { isNumber, isObject } from "../shared/json.ts";
-import { labelOf, type Option, policies, type Policy } from "../shared/registry.ts";
+import { isObject } from "../shared/json.ts";
+import { policies, type Policy } from "../shared/registry.ts";
 import { policyOf, type Step } from "../shared/use.ts";
 import { area } from "./area.ts";
-import { check, type Control, int, json, line, plainControl, textList } from "./fields.ts";
-import { prose, row } from "./row.ts";
+import { check, type Control, json, line } from "./fields.ts";
+import { type Entry, onDemand } from "./optional.ts";
+import { optionControl } from "./options.ts";
+import { prose } from "./row.ts";
 import { sortable } from "./sortable.ts";
 import { same, scalar } from "./values.ts";
 import { flow } from "./yaml.ts";
 
-/** The policies of a resource in their order, each with a form for its options. */
-export function policyList(at: string, value: unknown, changed: () => void): Control {
+/** Options that an empty step shows although they are optional, because most uses need them. */
+const usual = ["cache.ttl", "ip.allow", "jwt.issuer", "jwt.audience", "mirror.to", "oidc.secret", "validate.body"];
+
+/** The options of a step, and the members that they give it. */
+interface StepForm {
+  entries: Entry[];
+  value(): Step;
+}
+
+/**
+ * The policies of a resource in their order, each with a form for its options. A list within another policy offers
+ * `only` some policies, and no conditions.
+ */
+export function policyList(at: string, value: unknown, changed: () => void, only?: string[]): Control {
   const rows: { element: HTMLElement; value(): Step }[] = [];
   const list = h("ol", { class: "policies" });
   const number = () => rows.forEach((row, i) => row.element.setAttribute("data-at", `${at}[${i}]`));
   const add = (step: Step, open: boolean) => {
-    const row = policyRow(step, open, changed, () => {
+    const row = policyRow(step, { open, nested: !!only }, changed, () => {
       rows.splice(rows.indexOf(row), 1);
       row.element.remove();
       number();
@@ -35,6 +50,7 @@ export function policyList(at: string, value: unknown, changed: () => void): Con
     "select",
     {
       class: "add",
+      "data-at": at,
       "aria-label": "Add a policy",
       on: {
         change: () => {
@@ -48,7 +64,7 @@ export function policyList(at: string, value: unknown, changed: () => void): Con
       },
     },
     h("option", { value: "" }, "Add a policy …"),
-    ...[...policies.map((p) => p.name), "module"].map((name) => h("option", { value: name }, name)),
+    ...(only ?? [...policies.map((p) => p.name), "module"]).map((name) => h("option", { value: name }, name)),
   );
   return {
     element: h("div", {}, list, more),
@@ -61,7 +77,7 @@ function takesText(name: string): boolean {
   return policies.some((p) => p.name === name && p.takesString);
 }
 
-function policyRow(step: Step, open: boolean, changed: () => void, remove: () => void) {
+function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boolean>, changed: () => void, remove: () => void) {
   const name = policyOf(step);
   const policy = policies.find((p) => p.name === name),
     summary = h("span", { class: "muted path" });
@@ -90,6 +106,15 @@ function policyRow(step: Step, open: boolean, changed: () => void, remove: () =>
   };
   const start = typed();
   const value = () => (same(typed(), start) ? step : typed()); // untouched, it keeps its order and spelling
+  const entries = [...options.entries];
+  if (!nested) {
+    const option = { name: "when", label: "Condition", help: "When the policy runs." };
+    entries.push({ option, control: when, shown: !!step.when });
+  }
+  if (guard) {
+    const help = "It admits only the clients that may use the route, so it counts for denyByDefault.";
+    entries.push({ option: { name: "guard", help }, control: guard, shown: step.guard === true });
+  }
   const element = h(
     "li",
     {},
@@ -107,14 +132,8 @@ function policyRow(step: Step, open: boolean, changed: () => void, remove: () =>
       "details",
       { open },
       h("summary", {}, h("b", {}, name), summary),
-      h("p", { class: "help" }, ...prose(policy?.help ?? "Runs the hooks of a module.")),
-      ...options.rows,
-      row({ name: "when", label: "Condition", help: "When the policy runs." }, when),
-      guard &&
-        row(
-          { name: "guard", help: "It admits only the clients that may use the route, so it counts for denyByDefault." },
-          guard,
-        ),
+      h("p", { class: "help" }, ...prose(policy?.help ?? "Runs the hooks of a module."), " ", policyDocs(name)),
+      ...onDemand(entries),
     ),
     button("Remove", remove, { class: "quiet", "aria-label": `Remove ${name}` }),
   );
@@ -133,13 +152,14 @@ function brief(name: string, step: Step): string {
   return [...texts, ...flags].filter(Boolean).join(" · ");
 }
 
-function moduleForm(step: Step, changed: () => void) {
+function moduleForm(step: Step, changed: () => void): StepForm {
+  const option = { name: "options", type: "object of JSON", help: "The module reads them in `ctx.options`." };
   const module = line("module", step.module ?? "", changed, { list: "names-module" }),
-    options = json("options", step.options, changed);
+    options = optionControl(option, "options", step.options, changed);
   return {
-    rows: [
-      row({ name: "module", help: "Name of the module." }, module),
-      row({ name: "options", help: "The value of ctx.options, as JSON." }, options),
+    entries: [
+      { option: { name: "module", required: true, help: "Name of the module." }, control: module, shown: true },
+      { option, control: options, shown: step.options !== undefined },
     ],
     value: (): Step => ({
       module: (module.value() as string) ?? "",
@@ -148,74 +168,36 @@ function moduleForm(step: Step, changed: () => void) {
   };
 }
 
-function policyForm(name: string, policy: Policy | undefined, value: unknown, changed: () => void) {
+function policyForm(name: string, policy: Policy | undefined, value: unknown, changed: () => void): StepForm {
   if (!policy || policy.takesString || (typeof value !== "object" && value !== undefined)) {
     const text = policy?.takesString ? area(name, String(value ?? ""), changed, 3) : undefined;
-    const any = json(name, value, changed);
-    return {
-      rows: [
-        row(
-          { name, help: policy ? `Example: ${policy.example}` : "As JSON." },
-          text ? { element: text } : any,
-        ),
-      ],
-      value: (): Step => ({ [name]: text ? text.value : any.value() }),
-    };
+    const control = text ? { element: text, value: () => text.value } : json(name, value, changed);
+    const option = { name, help: policy ? `Example: ${policy.example}` : "The options of the policy." };
+    return { entries: [{ option, control, shown: true }], value: () => ({ [name]: control.value() }) };
   }
   const given = (value ?? {}) as Record<string, unknown>;
   const others = Object.entries(given).filter(
     ([name]) => !policy.options.some((option) => option.name === name),
   );
-  const controls = policy.options.map((option) => ({
-    option,
-    control: optionControl(option, `${name}.${option.name}`, given[option.name], changed),
-  }));
+  const entries = policy.options.map((option): Entry => {
+    const at = `${name}.${option.name}`,
+      set = given[option.name];
+    return {
+      option: { ...option, help: option.help + (option.default ? ` Default: ${option.default}.` : "") },
+      control:
+        at === "auth.any" ? policyList(at, set, changed, ["key-auth", "jwt"]) : optionControl(option, at, set, changed),
+      shown: option.required || set !== undefined || (usual.includes(at) && !Object.keys(given).length),
+    };
+  });
   return {
-    rows: controls.map(({ option, control }) =>
-      row({ ...option, help: option.help + (option.default ? ` Default: ${option.default}.` : "") }, control),
-    ),
+    entries,
     value: (): Step => ({
       [name]: Object.fromEntries([
         ...others,
-        ...controls
+        ...entries
           .map(({ option, control }) => [option.name, control.value()] as const)
           .filter(([, v]) => v !== undefined),
       ]),
     }),
   };
-}
-
-/** The control that fits the type of an option, which is given in words. */
-function optionControl(option: Option, at: string, value: unknown, changed: () => void): Control {
-  // A checkbox omits false, so it cannot turn off an option that is on by default.
-  if (
-    option.type === "bool" &&
-    option.default !== "true" &&
-    (value === undefined || typeof value === "boolean")
-  )
-    return check(at, value === true, changed);
-  if (option.type === "integer" && (value === undefined || isNumber(value))) return int(at, value, changed);
-  const items = [value ?? []].flat();
-  if (option.type.includes("list of string") && items.every((item) => typeof item === "string")) {
-    const list = textList(at, items, changed, { label: labelOf(option) });
-    return {
-      ...list,
-      value: () => {
-        const texts = list.value() as string[] | undefined;
-        const single = texts?.length === 1 && !Array.isArray(value) && option.type !== "list of string";
-        return single ? texts[0] : texts;
-      },
-    };
-  }
-  if (
-    ["string", "duration", "size"].includes(option.type) &&
-    (value === undefined || typeof value === "string")
-  )
-    return plainControl(
-      { ...option, type: "string", default: undefined, quiet: /\bPEM\b/.test(option.help) },
-      at,
-      value,
-      changed,
-    );
-  return json(at, value, changed);
 }

@@ -99,7 +99,7 @@ export function proxyForm(field: Field, stored: unknown, changed: () => void): C
   const other = json(field.name, rest, changed);
   const typed = () => {
     const base = other.value();
-    if (base !== undefined && !isObject(base)) throw new Unreadable(field.name, "must be a JSON object");
+    if (base !== undefined && !isObject(base)) throw new Unreadable(other.element, "must be a JSON object");
     return options.reduce<unknown>(
       (all, { path, value }) => (value() === undefined ? all : set(all, path, value())),
       base,
@@ -111,7 +111,7 @@ export function proxyForm(field: Field, stored: unknown, changed: () => void): C
       "div",
       { class: "sections" },
       ...sections,
-      section("Other proxy settings", rest !== undefined, row({ ...field, label: "JSON" }, other)),
+      section("Other proxy settings", rest !== undefined, row({ ...field, label: "Settings" }, other)),
     ),
     labelled: true,
     value: () => (same(typed(), start) ? stored : typed()), // untouched, it keeps its order

@@ -2,7 +2,7 @@ import { type Child, h } from "../shared/dom.ts";
 import { labelOf } from "../shared/registry.ts";
 import type { Control } from "./fields.ts";
 
-interface Described {
+export interface Described {
   name: string;
   label?: string;
   help: string;
@@ -12,7 +12,7 @@ interface Described {
 /** A control with its label and help. Errors take the place of the help. */
 export function row(
   field: Described,
-  control: Pick<Control, "element" | "group" | "labelled">,
+  control: Pick<Control, "element" | "group" | "labelled" | "format">,
   action?: Child,
 ): HTMLElement {
   if (control.labelled) return control.element;
@@ -22,6 +22,7 @@ export function row(
     "div",
     control.group ? { class: "field", role: "group", "aria-label": label } : { class: "field" },
     h(control.group ? "div" : "label", { class: "label" }, name, control.element),
+    control.format && h("span", { class: "format" }, control.format),
     h("div", { class: "below" }, h("p", { class: "help" }, ...prose(field.help)), action),
   );
 }

@@ -1,6 +1,8 @@
 import { apply, type Operation } from "../forms/change.ts";
+import { presets } from "../forms/presets.ts";
 import { written } from "../forms/values.ts";
 import { isEverywhere } from "../shared/access.ts";
+import type { ApiError } from "../shared/api.ts";
 import { fill, h } from "../shared/dom.ts";
 import { kindOf } from "../shared/registry.ts";
 import { list } from "../shared/store.ts";
@@ -47,7 +49,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       stripPath: base !== "",
       public: true,
     };
-    const service = { urls: [url.value.trim()], requestTimeout: "30s", totalTimeout: "1m" };
+    const service = { urls: [url.value.trim()], ...presets.service };
     const { results, warnings } = await apply([
       { kind: "service", put: { ...key, ...service }, ifVersion: 0 },
       { kind: "route", put: { ...key, ...route }, ifVersion: 0 },
@@ -55,11 +57,23 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
     ]);
     done({ results, warnings });
   };
+  const inputs: Record<string, HTMLInputElement> = { urls: url, paths: prefix, name };
+  const report = ({ status, fields, message }: ApiError) => {
+    const [first] = fields ?? [];
+    const input = status === 412 ? name : inputs[/put\.(\w+)/.exec(first?.field ?? "")?.[1] ?? ""];
+    const problem = status === 412 ? "is taken by another service or route" : first?.problem;
+    if (input) input.after(error);
+    else submit.before(error);
+    fill(error, input ? `${JSON.stringify(input.value)} ${problem}` : message);
+    input?.setAttribute("aria-invalid", "true");
+    input?.focus();
+  };
   const send = (e: Event) => {
     e.preventDefault();
     submit.disabled = true;
+    for (const input of Object.values(inputs)) input.removeAttribute("aria-invalid");
     create()
-      .catch((failure: Error) => fill(error, failure.message))
+      .catch(report)
       .finally(() => (submit.disabled = false));
   };
   return h(
@@ -72,7 +86,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       `Creates a service and a route in the namespace ${namespace}. The route is public until you add a policy.`,
       isEverywhere() && " If it is the first, the namespace gets denyByDefault and strictPaths.",
     ),
-    labelled("Upstream URL", url, "The address of your API, as the gateway reaches it."),
+    labelled("Upstream URL", url, `The address of your API, as the gateway reaches it. It has ${presets.service!.requestTimeout} to respond.`),
     labelled("Path prefix", prefix, "It is removed before a request is proxied."),
     labelled("Name", name, "For the service and the route."),
     error,

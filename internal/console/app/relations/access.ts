@@ -5,7 +5,7 @@ import type { Resource } from "../shared/registry.ts";
 
 /** One path of a route, with its guards: see `GET /dgate/api/v1/audit`. */
 export interface Endpoint {
-  access: keyof typeof levels;
+  access: Exclude<Level, "bypassable">;
   namespace: string;
   route: string;
   guards: { name: string; when?: string; partial?: boolean }[];
@@ -24,8 +24,17 @@ const levels = {
     text: "Requests that meet no condition skip the guards:",
   },
   guarded: { label: "Guarded", tone: "good", text: "Requests must pass" },
+  bypassable: { label: "Bypassable", tone: "bad", text: "Only requests with the exact path must pass" },
   denied: { label: "Denied", tone: "bad", text: "All requests get 403 from denyByDefault." },
 } as const;
+
+export type Level = keyof typeof levels;
+
+/** The access level of a route with these paths. A way around a guard on any of them counts for the route. */
+export function levelOf(paths: Endpoint[]): Level {
+  const { access } = paths[0]!;
+  return access === "guarded" && paths.some((e) => e.bypass) ? "bypassable" : access;
+}
 
 /** The endpoints of a namespace, or of all for "". */
 export async function endpoints(namespace: string): Promise<Endpoint[]> {
@@ -33,7 +42,7 @@ export async function endpoints(namespace: string): Promise<Endpoint[]> {
     .endpoints;
 }
 
-export function accessBadge(access: Endpoint["access"]): HTMLElement {
+export function accessBadge(access: Level): HTMLElement {
   return badge(levels[access].label, levels[access].tone);
 }
 
@@ -49,7 +58,8 @@ export function accessCard(route: Resource): Card {
 function render(paths: Endpoint[]): Child[] {
   const [first] = paths;
   if (!first) return [note("The route is not in this node's routing table.")];
-  const { access, guards, namespace, sharesServiceWith, denial } = first;
+  const { guards, namespace, sharesServiceWith, denial } = first;
+  const access = levelOf(paths);
   const routeLink = (name: string) => link(["route", namespace, name], name);
   const bypass = paths.find((e) => e.bypass)?.bypass;
   const names = guards
@@ -63,7 +73,9 @@ function render(paths: Endpoint[]): Child[] {
     denial && note(`With denyByDefault, ${denial.all ? "all" : "some"} requests get 403, because ${denial.reason}.`),
     sharesServiceWith && note("The guarded route ", routeLink(sharesServiceWith), " has the same service."),
     bypass &&
-      note(
+      h(
+        "p",
+        {},
         h("code", {}, bypass.path),
         " avoids the guards through route ",
         routeLink(bypass.route),

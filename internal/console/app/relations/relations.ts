@@ -1,13 +1,14 @@
 import { isEverywhere, mayWrite } from "../shared/access.ts";
-import { badge, type Card } from "../shared/card.ts";
-import { type Child, link } from "../shared/dom.ts";
-import { date } from "../shared/format.ts";
+import type { Card } from "../shared/card.ts";
+import { link } from "../shared/dom.ts";
 import type { Kind, Resource } from "../shared/registry.ts";
 import type { Dependent } from "../shared/store.ts";
 import { accessCard } from "./access.ts";
 import { certificatesCard } from "./certificates.ts";
+import { documentsCard } from "./documents.ts";
 import { healthCard } from "./health.ts";
 import { keyUseCard } from "./keyuse.ts";
+import { keysCard } from "./keys.ts";
 import { pipelineCard } from "./pipeline.ts";
 import { usageCard } from "./usage.ts";
 import { usersCard } from "./users.ts";
@@ -47,16 +48,9 @@ export function relations(kind: Kind, resource: Resource): Card[] {
         }),
       ];
     case "consumer":
-      return [
-        usersCard(kind, resource, {
-          title: "Keys",
-          among: ["key"],
-          none: "This consumer has no key.",
-          describe: expiry,
-          action: create("key"),
-        }),
-        usageCard(namespace, name),
-      ];
+      return [keysCard(kind, resource, create("key")), usageCard(namespace, name)];
+    case "collection":
+      return [documentsCard(namespace, name)];
     case "key":
       return [keyUseCard(namespace, name)];
     case "domain":
@@ -71,10 +65,4 @@ function requests({ kind, resource }: Dependent): string {
   if (kind.name !== "route") return `all routes of this ${kind.name}`;
   const [methods, paths] = [resource.methods, resource.paths] as string[][];
   return `${methods![0] === "*" ? "" : methods!.join(", ")} ${paths!.join(", ")}`;
-}
-
-function expiry({ resource }: Dependent): Child {
-  const at = resource.expiresAt as string | undefined;
-  if (!at) return `created ${date(resource.createdAt!)}`;
-  return Date.parse(at) <= Date.now() ? badge("Expired", "bad") : `expires ${date(at)}`;
 }

@@ -30,12 +30,26 @@ interface ModelUsage {
 const nearlyUsed = 0.8;
 const maxShown = 100;
 
+export type Usage = (Quota | ModelUsage)[] | null;
+
+export function usageOf(namespace: string, consumer: string, signal?: AbortSignal): Promise<Usage> {
+  return data<Usage>(api("consumer", namespace, consumer, "usage"), { signal });
+}
+
+/** A consumer's fullest quota on one line, or else its tokens. */
+export function usageSummary(usage: Usage): HTMLElement {
+  const [quota] = (usage ?? []).filter((r): r is Quota => !("model" in r)).sort((a, b) => share(b) - share(a));
+  if (quota) return h("span", { class: "usage", title: used(quota) }, bar(quota), h("span", {}, used(quota)));
+  const total = usage?.reduce((sum, model) => sum + model.used, 0);
+  return h("span", { class: !total && "muted" }, total ? `${count(total, "token")} this month` : "No quota");
+}
+
 /** Shows how much of each quota and model a consumer has used. */
 export function usageCard(namespace: string, consumer: string): Card {
   return card({
     title: "Usage",
     live: true,
-    load: () => data<(Quota | ModelUsage)[] | null>(api("consumer", namespace, consumer, "usage")),
+    load: () => usageOf(namespace, consumer),
     render: (rows) => {
       const quotas = rows?.filter((r): r is Quota => !("model" in r)) ?? [];
       const models = rows?.filter((r): r is ModelUsage => "model" in r) ?? [];
@@ -68,12 +82,20 @@ function share(quota: Quota): number {
   return quota.limit ? Math.min(1, quota.used / quota.limit) : 1;
 }
 
-function row(quota: Quota): HTMLElement {
+function used(quota: Quota): string {
+  return `${amount(quota.used)} of ${count(quota.limit, quota.count ? "token" : "request")} per ${quota.window}`;
+}
+
+function bar(quota: Quota): HTMLElement {
   const tone = quota.remaining <= 0 ? "bad" : share(quota) >= nearlyUsed ? "warn" : "";
+  const filled = h("i");
+  filled.style.width = `${share(quota) * 100}%`;
+  return h("div", { class: `quota-bar ${tone}` }, filled);
+}
+
+function row(quota: Quota): HTMLElement {
   const holders =
     quota.of.slice(0, 3).join(", ") + (quota.of.length > 3 ? ` and ${amount(quota.of.length - 3)} more` : "");
-  const bar = h("i");
-  bar.style.width = `${share(quota) * 100}%`;
   const details = [
     quota.name && holders,
     quota.when && `when ${quota.when}`,
@@ -82,14 +104,9 @@ function row(quota: Quota): HTMLElement {
   return h(
     "li",
     {},
-    h("span", {}, h("b", {}, quota.name ?? holders), " ", tone === "bad" && badge("Exhausted", tone)),
-    h(
-      "span",
-      {},
-      `${amount(quota.used)} of ${count(quota.limit, quota.count ? "token" : "request")} per ${quota.window}`,
-      quota.timezone && ` (${quota.timezone})`,
-    ),
-    h("div", { class: `quota-bar ${tone}` }, bar),
+    h("span", {}, h("b", {}, quota.name ?? holders), " ", quota.remaining <= 0 && badge("Exhausted", "bad")),
+    h("span", {}, used(quota), quota.timezone && ` (${quota.timezone})`),
+    bar(quota),
     details.length > 0 && note(details.join(" · ")),
   );
 }

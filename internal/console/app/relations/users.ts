@@ -12,6 +12,8 @@ interface Options {
   /** What to say if there are none. */
   none: string;
   describe(user: Dependent): Child;
+  /** Loads details for `describe`. If that fails, the list is shown without them. */
+  prepare?(): Promise<unknown>;
   action?: Child;
 }
 
@@ -22,7 +24,7 @@ const visibleRows = 5.5; // half a row shows that the list scrolls
 export function usersCard(
   kind: Kind,
   target: Resource,
-  { title, among, none, describe, action }: Options,
+  { title, among, none, describe, prepare, action }: Options,
 ): Card {
   const total = h("span", { class: "muted" });
   const rows = new Rows<Dependent>({
@@ -51,7 +53,10 @@ export function usersCard(
   const { element, close } = card({
     title,
     action: h("span", { class: "card-actions" }, total, action),
-    load: async () => (users = (await Promise.all(among.map(usersOfKind))).flat()).length,
+    async load() {
+      const [found] = await Promise.all([Promise.all(among.map(usersOfKind)), prepare?.().catch(() => undefined)]);
+      return (users = found.flat()).length;
+    },
     render(n) {
       if (!n) return [note(none)];
       total.textContent = amount(n);

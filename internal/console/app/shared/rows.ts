@@ -70,6 +70,11 @@ export class Rows<T extends object> {
     this.set(items.length, (i) => items[i]!);
   }
 
+  /** The items that have a row now, with their rows. */
+  get visible(): ReadonlyMap<T, HTMLElement> {
+    return this.rows;
+  }
+
   /** Marks the row that is shown elsewhere. */
   select(item: T | undefined) {
     this.mark(this.active, false);

@@ -1,3 +1,4 @@
+import { pageDocs } from "./docs.ts";
 import { type Child, h } from "./dom.ts";
 
 /** What is shown beside the navigation. */
@@ -12,9 +13,14 @@ export interface View {
   resume?(): void;
 }
 
-/** The head of a view: its title, and what can be done there. */
+/** The head of the current view: its title, its actions and a link to its docs. */
 export function head(title: Child, ...actions: Child[]): HTMLElement {
-  return h("header", { class: "head" }, h("h1", {}, title), h("div", { class: "actions" }, ...actions));
+  return headOf(location.hash.split("/")[1] || "overview", title, ...actions);
+}
+
+/** The same for a named view or kind, which may be drawn while another one is shown. */
+export function headOf(page: string, title: Child, ...actions: Child[]): HTMLElement {
+  return h("header", { class: "head" }, h("h1", {}, title), h("div", { class: "actions" }, ...actions), pageDocs(page));
 }
 
 /** What is said where nothing is. */

@@ -7,16 +7,21 @@ export interface Column {
   label: string;
   /** Its share of the table's width. */
   width: number;
+  numeric?: boolean;
   /** What the filter searches, and what is shown unless there is `render`. */
   text(resource: Resource): string;
   render?(resource: Resource): HTMLElement | undefined;
 }
 
 /** The number of columns that fit beside the name and the namespace. */
+const maxColumns = 7;
 const maxFields = 5;
 
-/** The name, then the fields that say something about these resources, then the namespace if they differ in it. */
-export function columnsOf(kind: Kind, all: Resource[]): Column[] {
+/**
+ * The name, then the fields that say something about these resources, then the namespace if they differ in it.
+ * The columns of `status` follow the first field.
+ */
+export function columnsOf(kind: Kind, all: Resource[], status: Column[]): Column[] {
   const name = kind.keys.at(-1)!;
   const says = (f: Field) => all.some((r) => !["", "no", "0", f.default].includes(columnOf(f).text(r)));
   const rank = (f: Field) => (f.required ? 0 : f.refers || f.name === "use" || f.default ? 1 : 2);
@@ -26,11 +31,14 @@ export function columnsOf(kind: Kind, all: Resource[]): Column[] {
       (f) => (f.name === "use" || !f.quiet || (f.required && f.type === "json")) && (f.required || says(f)),
     )
     .sort((a, b) => rank(a) - rank(b))
-    .slice(0, maxFields);
+    .slice(0, Math.min(maxFields, maxColumns - status.length))
+    .map(columnOf);
   const several = all.some((r) => r.namespace !== all[0]!.namespace);
   return [
     ...kind.fields.filter((f) => f.name === name).map((f) => ({ ...columnOf(f), width: 1.5 })),
-    ...fields.map(columnOf),
+    ...fields.slice(0, 1),
+    ...status,
+    ...fields.slice(1),
     ...kind.fields.filter((f) => f.name === "namespace" && several).map(columnOf),
   ];
 }

@@ -209,9 +209,10 @@ export class Editor {
 
   private fieldErrors(e: unknown): FieldError[] {
     if (!(e instanceof ApiError)) return [mistakeOf(e) ?? []].flat();
-    if (e.status === 412)
-      return [{ field: this.kind.keys.at(-1)!, problem: `is taken by another ${this.kind.name}` }];
-    return fieldsOf(e);
+    if (e.status !== 412) return fieldsOf(e);
+    const [name, consumer] = ["name", "consumer"].map((field) => this.form.valueAt(field));
+    const hint = consumer ? `. All consumers of a namespace share key names: try ${consumer}-${name}` : "";
+    return [{ field: this.kind.keys.at(-1)!, problem: `is taken by another ${this.kind.name}${hint}` }];
   }
 
   /** Loads the stored version, and applies to it what was typed since the form said `base`. */

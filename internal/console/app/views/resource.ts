@@ -1,3 +1,4 @@
+import { presets } from "../forms/presets.ts";
 import { relations } from "../relations/relations.ts";
 import { home, mayWrite } from "../shared/access.ts";
 import { api, exactData } from "../shared/api.ts";
@@ -6,7 +7,7 @@ import { onReconnect } from "../shared/connection.ts";
 import { button, type Child, fill, h, href, link } from "../shared/dom.ts";
 import { ago } from "../shared/format.ts";
 import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
-import { empty, head, type View } from "../shared/view.ts";
+import { empty, head, headOf, type View } from "../shared/view.ts";
 import { type Draft, Editor } from "./editor.ts";
 import { remove } from "./remove.ts";
 
@@ -33,7 +34,7 @@ export function resource(kind: Kind, path: string[]): View {
     fill(
       element,
       breadcrumbs(kind, stored),
-      editor.exists ? header(kind, stored, deleted) : head(`New ${kind.name}`),
+      editor.exists ? header(kind, stored, deleted) : headOf(kind.name, `New ${kind.name}`),
       cardPlace,
       editor.element,
     );
@@ -66,7 +67,7 @@ export function resource(kind: Kind, path: string[]): View {
 
 /** A new resource, for a path such as `default/consumer=ada`. A link can set only the name and references. */
 function prefilled(kind: Kind, [namespace = home(), ...pairs]: string[]): Resource {
-  const values: Resource = kind.keys.length > 1 ? { namespace } : {};
+  const values: Resource = { ...presets[kind.name], ...(kind.keys.length > 1 && { namespace }) };
   for (const pair of pairs) {
     const [, name = "collection", value] = /^(?:(\w+)=)?(.*)/.exec(pair)!;
     if (
@@ -97,7 +98,8 @@ function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement 
   const key = keyOf(kind, stored);
   const filter = `${kind.name}:${key.join("/")}`;
   const action = (path: string[], text: string) => h("a", { class: "button", href: href(...path) }, text);
-  return head(
+  return headOf(
+    kind.name,
     nameOf(kind, stored),
     h("span", { class: "muted" }, `changed ${ago(stored.updatedAt!)}, version ${stored.version}`),
     ["route", "service"].includes(kind.name) && action(["overview", "1h", filter], "Traffic"),

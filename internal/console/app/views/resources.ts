@@ -1,15 +1,14 @@
-import { accessBadge, endpoints } from "../relations/access.ts";
 import { mayWrite } from "../shared/access.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { type Child, fill, h, href, link } from "../shared/dom.ts";
 import { ago, count } from "../shared/format.ts";
-import { fail } from "../shared/notice.ts";
 import { type Kind, keyOf, type Resource, title } from "../shared/registry.ts";
 import { Rows } from "../shared/rows.ts";
 import { scope } from "../shared/scope.ts";
 import { documents, list, pageSize } from "../shared/store.ts";
 import { head, type View } from "../shared/view.ts";
 import { type Column, columnsOf } from "./columns.ts";
+import { ListStatus } from "./liststatus.ts";
 
 /** Resources lists those of a kind; documents are those of the collection that the path names. */
 export function resources(kind: Kind, path: string[]): View {
@@ -18,14 +17,23 @@ export function resources(kind: Kind, path: string[]): View {
   const state = h("p", { class: "live-state", role: "status" }, "Loading …"),
     top = h("div", { "aria-hidden": "true" }),
     total = h("span", { class: "muted" });
-  const rows = new Rows<Resource>({
+  const row = (r: Resource) => grid(columns, (c) => c.render?.(r) ?? c.text(r));
+  const rows: Rows<Resource> = new Rows<Resource>({
     label: title(kind.plural),
     height: 36,
-    row: (r) => grid(columns, (c) => c.render?.(r) ?? c.text(r)),
+    row: (r) => (status.scrolled(), row(r)),
     open: (r) => {
       location.hash = href(kind.name, ...keyOf(kind, r));
     },
   });
+  const status = new ListStatus(
+    kind,
+    () => [...rows.visible.keys()],
+    () => {
+      for (const [r, element] of rows.visible) update(element, row(r));
+      if (search.value) again();
+    },
+  );
   const again = () => {
     const words = search.value.toLowerCase().split(/\s+/);
     const fitting = all.filter((r) =>
@@ -47,14 +55,12 @@ export function resources(kind: Kind, path: string[]): View {
     on: { input: again },
   });
   const load = async () => {
-    const access = kind.name === "route" ? accessColumn().catch(fail) : undefined;
-    const found = path.length > 1 ? await everyDocument(path) : await list(kind);
-    const extra = await access;
-    [all, columns] = [found, columnsOf(kind, found)];
-    if (extra) columns.splice(2, 0, extra);
+    all = path.length > 1 ? await everyDocument(path) : await list(kind);
+    columns = columnsOf(kind, all, status.columns);
     if (columns.length < 5) columns.push({ label: "Changed", width: 1, text: (r) => ago(r.updatedAt!) });
     fill(top, all.length > 0 && grid(columns, (c) => c.label, "list-head"));
     again();
+    status.start();
   };
   const refresh = () => void load().catch((e: Error) => fill(state, e.message));
   const unsubscribe = onReconnect(refresh);
@@ -66,10 +72,10 @@ export function resources(kind: Kind, path: string[]): View {
     { class: "view list" },
     head(path.length > 1 ? `Documents of ${path[1]}` : title(kind.plural), total, mayWrite() && create),
     h("p", { class: "help" }, kind.help),
-    h("div", { class: "filters" }, search),
+    h("div", { class: "filters" }, search, status.element),
     h("div", { class: "live-list" }, top, rows.element, state),
   );
-  return { title: title(kind.plural), element, close: () => (unsubscribe(), rows.close()) };
+  return { title: title(kind.plural), element, close: () => (unsubscribe(), rows.close(), status.close()) };
 }
 
 /** All documents of a collection, as far as a page can show them. */
@@ -83,22 +89,18 @@ async function everyDocument(path: string[]): Promise<Resource[]> {
   return all;
 }
 
-/** The column that says whether each route is public. */
-async function accessColumn(): Promise<Column> {
-  const levels = new Map((await endpoints(scope())).map((e) => [`${e.namespace}/${e.route}`, e.access]));
-  const level = (route: Resource) => levels.get(`${route.namespace}/${route.name}`);
-  return {
-    label: "Access",
-    width: 1,
-    text: (r) => level(r) ?? "",
-    render: (r) => level(r) && accessBadge(level(r)!),
-  };
+/** Replaces only the cells that differ, so that a click or a tooltip on the others is not lost. */
+function update(row: HTMLElement, fresh: HTMLElement) {
+  [...fresh.children].forEach((cell, i) => {
+    if (!cell.isEqualNode(row.children[i]!)) row.children[i]!.replaceWith(cell);
+  });
 }
 
 function grid(columns: Column[], content: (column: Column) => Child, more = ""): HTMLElement {
-  const cells = columns
-    .map(content)
-    .map((child) => h("span", { title: typeof child === "string" && child }, child));
+  const cells = columns.map((column) => {
+    const child = content(column);
+    return h("span", { class: column.numeric && "number", title: typeof child === "string" && child }, child);
+  });
   const row = h("div", { class: `resource-row ${more}` }, ...cells);
   row.style.setProperty("--columns", columns.map((c) => `minmax(0, ${c.width}fr)`).join(" "));
   return row;

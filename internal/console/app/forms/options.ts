@@ -1,0 +1,57 @@
+import { isNumber, isObject } from "../shared/json.ts";
+import { labelOf, type Option } from "../shared/registry.ts";
+import { check, type Control, int, json, plainControl, textList } from "./fields.ts";
+import { mapRows } from "./map.ts";
+
+/** What the names and values of maps are. */
+const hints: Record<string, [string, string]> = {
+  "jwt.claims": ["Claim", "Text or JSON"],
+  "jwt.headers": ["Header", "Claim"],
+  "key-auth.headers": ["Header", "id, plan, tags or key"],
+  "llm.models": ["Model", '[{"model": "name"}]'],
+  "oidc.claims": ["Claim", "Text or JSON"],
+  "oidc.headers": ["Header", "Claim"],
+  "rate-limit.plans": ["Plan", "Limit"],
+  "validate.content": ["Media type", "Schema, body or true"],
+  "validate.styles": ["Field", '{"explode": false}'],
+};
+
+/** The control that fits the type of an option, which is given in words. */
+export function optionControl(option: Option, at: string, value: unknown, changed: () => void): Control {
+  const on = option.default === "true";
+  if (option.type === "bool" && (value === undefined || typeof value === "boolean"))
+    return check(at, value ?? on, changed, on);
+  const type = /^object of (.+)/.exec(option.type)?.[1];
+  if (type && (value === undefined || isObject(value)))
+    return mapRows(at, value ?? {}, changed, { label: labelOf(option), type, hints: hints[at] });
+  if (option.type === "integer" && (value === undefined || isNumber(value))) return int(at, value, changed);
+  const items = [value ?? []].flat();
+  if (option.type.includes("list of string") && items.every((item) => typeof item === "string")) {
+    const list = textList(at, items, changed, { label: labelOf(option) });
+    return {
+      ...list,
+      value: () => {
+        const texts = list.value() as string[] | undefined;
+        const single = texts?.length === 1 && !Array.isArray(value) && option.type !== "list of string";
+        return single ? texts[0] : texts;
+      },
+    };
+  }
+  if (
+    ["string", "duration", "size"].includes(option.type) &&
+    (value === undefined || typeof value === "string")
+  )
+    return plainControl(
+      {
+        ...option,
+        type: "string",
+        default: undefined,
+        quiet: /\bPEM\b/.test(option.help),
+        refers: option.name === "secret" ? "secret" : undefined,
+      },
+      at,
+      value,
+      changed,
+    );
+  return json(at, value, changed);
+}

@@ -1,0 +1,20 @@
+import type { Resource } from "../shared/registry.ts";
+import { encodeText } from "./values.ts";
+
+const starter = `// Runs first, and can change or reject the request.
+export const requestModifier: DGate.RequestModifier = (ctx) => {
+  ctx.request().headers.set("X-Greeting", "hello");
+};
+
+// Responds on routes that have no service.
+export const requestHandler: DGate.RequestHandler = (ctx) => {
+  ctx.response().json({ greeting: ctx.request().headers.get("X-Greeting") });
+};
+`;
+
+/** What new resources start with, by kind. The API's own defaults are off and unlimited, for compatibility. */
+export const presets: Record<string, Resource> = {
+  namespace: { strictPaths: true },
+  service: { requestTimeout: "30s", totalTimeout: "1m" },
+  module: { payload: encodeText(starter) },
+};

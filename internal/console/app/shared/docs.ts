@@ -1,0 +1,52 @@
+import { h } from "./dom.ts";
+
+const manual = "https://github.com/dgate-io/caddy-dgate/blob/main/docs/";
+
+const pages = new Map([
+  ["overview", "on-call.md"],
+  ["live", "on-call.md#live"],
+  ["history", "history.md"],
+  ["candidate", "candidates.md"],
+  ["cluster", "cluster.md"],
+  ["namespace", "domains.md"],
+  ["service", "services.md"],
+  ["module", "modules.md"],
+  ["route", "routes.md"],
+  ["domain", "domains.md"],
+  ["collection", "state.md#collections"],
+  ["document", "state.md"],
+  ["secret", "secrets.md"],
+  ["consumer", "keys.md"],
+  ["key", "keys.md#managing-keys"],
+  ["token", "access.md"],
+]);
+
+const policies = new Map([
+  ["auth", "authentication.md#auth"],
+  ["cache", "policies.md#cache"],
+  ["caddy", "policies.md#caddy"],
+  ["cors", "policies.md#cors"],
+  ["ip", "policies.md#ip"],
+  ["jwt", "authentication.md#jwt"],
+  ["key-auth", "keys.md#the-key-auth-policy"],
+  ["llm", "llm.md"],
+  ["mirror", "policies.md#mirror"],
+  ["module", "policies.md#modules"],
+  ["oidc", "authentication.md#oidc"],
+  ["rate-limit", "rate-limits.md"],
+  ["validate", "policies.md#validate"],
+]);
+
+/** A link to the manual for a view or a kind of resource. */
+export function pageDocs(name: string): HTMLElement {
+  return docsLink(pages.get(name) ?? "console.md", "Docs");
+}
+
+/** A link to the manual for a policy, unless it comes from a plugin. */
+export function policyDocs(name: string): HTMLElement | false {
+  return policies.has(name) && docsLink(policies.get(name)!, `Docs of ${name}`);
+}
+
+function docsLink(path: string, label: string): HTMLElement {
+  return h("a", { class: "docs", href: manual + path, target: "_blank", rel: "noreferrer", "aria-label": label }, "Docs");
+}

@@ -1,0 +1,60 @@
+import { fill, h } from "../shared/dom.ts";
+import type { Kind, Resource } from "../shared/registry.ts";
+import type { Column } from "./columns.ts";
+import { type Feed, feedsOf } from "./feeds.ts";
+
+/** Milliseconds between polls. */
+const interval = 10_000;
+/** How long a list must rest before the data of new rows is loaded. */
+const rest = 150;
+
+/** ListStatus keeps the columns of a list current that show health, traffic or usage. The list never waits for them. */
+export class ListStatus {
+  /** Says what the columns cover, and what they lack. */
+  readonly element = h("p", { class: "note" });
+  readonly columns: Column[];
+  private readonly feeds: Feed[];
+  private readonly visible: () => Resource[];
+  private readonly loaded: () => void;
+  private readonly closed = new AbortController();
+  private timer = 0;
+
+  constructor(kind: Kind, visible: () => Resource[], loaded: () => void) {
+    [this.feeds, this.visible, this.loaded] = [feedsOf(kind), visible, loaded];
+    this.columns = this.feeds.flatMap((feed) => feed.columns);
+  }
+
+  /** Loads the columns after a delay, and then polls. */
+  start(delay = 0) {
+    clearTimeout(this.timer);
+    if (this.feeds.length && !this.closed.signal.aborted) this.timer = setTimeout(() => void this.load(), delay);
+  }
+
+  /** Is called when another row becomes visible. */
+  scrolled() {
+    if (this.feeds.some((feed) => feed.perRow)) this.start(rest);
+  }
+
+  close() {
+    clearTimeout(this.timer);
+    this.closed.abort();
+  }
+
+  private async load() {
+    const { timer } = this;
+    const problems = await Promise.all(
+      this.feeds.map((feed) =>
+        feed
+          .load(this.closed.signal, this.visible())
+          .then(
+            (missing) => missing.length > 0 && `No data from ${missing.join(", ")}.`,
+            (e: Error) => `Not up to date: ${e.message}`,
+          )
+          .finally(this.loaded),
+      ),
+    );
+    const warning = [...new Set(problems)].filter(Boolean).join(" ");
+    fill(this.element, ...this.feeds.map((feed) => feed.note), " ", h("span", { class: "warn" }, warning));
+    if (this.timer === timer) this.start(interval);
+  }
+}
