@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
 // Exit codes of check.
@@ -29,11 +27,13 @@ const (
 func checkCommand() *cobra.Command {
 	var names, env, envfiles []string
 	cmd := &cobra.Command{
-		Use: "check -f <file>…", Short: "Validate resource files and modules, or a backup", GroupID: cli.GroupAuthors,
+		Use: "check [-f <file>…]", Short: "Validate resource files and modules, or a backup", GroupID: cli.GroupAuthors,
 		Long: `Validate resource files and modules without a server, reporting the same errors
 and warnings. Modules are compiled and policies are provisioned. Every referenced
 resource must be in the files, except for the namespace that -n names. Variables
 and files that hold secrets, keys, tokens and certificates may be missing.
+
+Without arguments, checks the current directory. For a directory, .env is read too.
 
 Before an upgrade, run the new binary on a backup. It lists the resources that it
 would reject, warn about or handle differently. It needs no encryption key, and
@@ -41,13 +41,13 @@ does not check secret values or documents.
 
 Exits with 0 if everything is valid, 1 if there are errors, and 2 if there are
 only warnings. -o json lists them with their locations.`,
-		Example: "  caddy dgate check -f gateway.yaml\n  caddy dgate check -f dgate.backup",
+		Example: "  caddy dgate check\n  caddy dgate check -f gateway.yaml\n  caddy dgate check -f dgate.backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if names = append(names, args...); len(names) == 0 {
-				return errors.New("no files; specify them with -f <file>")
+				names = []string{"."}
 			}
 			namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
-			if err := loadEnv(cmd, envfiles); err != nil {
+			if err := loadEnv(cmd, envfiles, names[0]); err != nil {
 				return err
 			}
 			return check(cmd, names, env, namespace)
@@ -55,7 +55,7 @@ only warnings. -o json lists them with their locations.`,
 	}
 	cmd.Flags().StringArrayVarP(&names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated")
 	cmd.Flags().StringSliceVar(&env, "env", nil, "environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated")
-	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)
+	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	cmd.Flags().Bool("follow", false, "")
 	_ = cmd.Flags().MarkHidden("follow") // shadows the global --follow, so that -f can mean --file
 	return cmd
@@ -75,6 +75,9 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 		}
 	}
 	files, warnings, err := try(cmd, names, env, namespace)
+	if err == nil && len(files.Kinds) == 0 && cmd.Flags().NArg() == 0 && !cmd.Flags().Changed("file") {
+		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
+	}
 	err = report(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources))
 	if len(files.Missing) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "))

@@ -41,13 +41,7 @@ func commands() []*cobra.Command {
 	return []*cobra.Command{initCommand(), devCommand(), testCommand(), checkCommand()}
 }
 
-// loadEnv adds the variables of files to the environment of the process.
-func loadEnv(cmd *cobra.Command, files []string) error {
-	_, err := variablesOf(cmd, files)
-	return err
-}
-
-// variablesOf is like [loadEnv], but also returns the resulting value of each variable that the files name.
+// variablesOf adds the variables of files to the process, and returns the resulting value of each.
 func variablesOf(cmd *cobra.Command, files []string) (map[string]string, error) {
 	values := map[string]string{}
 	warnings, err := envfile.Load(files, func(name, value string) error {

@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
-	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
 
@@ -28,24 +27,24 @@ const (
 	devAdmin = "localhost:2019"
 )
 
-// devPause is the interval at which the folder is polled.
+// devPause is the interval at which the directory is polled.
 const devPause = 100 * time.Millisecond
 
-// hidden is the project subfolder in which dev keeps the data that modules store.
+// hidden is the project subdirectory in which dev keeps the data that modules store.
 const hidden = ".dgate"
 
-// devCommand serves a folder and reloads it on changes.
+// devCommand serves a directory and reloads it on changes.
 func devCommand() *cobra.Command {
 	var listen string
 	var env, envfiles []string
 	cmd := &cobra.Command{
-		Use: "dev [folder]", Short: "Run a local development server with live reload", GroupID: cli.GroupAuthors,
-		Long: `Serve the resource files in a folder locally, and apply changes on save. If a change
+		Use: "dev [directory]", Short: "Run a local development server with live reload", GroupID: cli.GroupAuthors,
+		Long: `Serve the resource files in a directory locally, and apply changes on save. If a change
 has errors, they are shown and the last working version keeps running. Requests and
 the console output of modules are logged.
 
 Routes, services, modules and domains that the files do not list are deleted. Other
-resources, such as documents, secrets and keys, are kept in the .dgate folder. The
+resources, such as documents, secrets and keys, are kept in the .dgate directory. The
 Caddyfile is not read. Press Ctrl+C to stop.`,
 		Example: "  caddy dgate dev shop",
 		Args:    cobra.MaximumNArgs(1),
@@ -55,9 +54,9 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 				dir = args[0]
 			}
 			if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-				return fmt.Errorf("%s is not a folder; caddy dgate init %s creates one", dir, dir)
+				return fmt.Errorf("%s is not a directory; caddy dgate init %s creates one", dir, dir)
 			}
-			if err := loadEnv(cmd, envfiles); err != nil {
+			if err := loadEnv(cmd, envfiles, dir); err != nil {
 				return err
 			}
 			d := &dev{dir: dir, env: env, screen: newScreen(cmd.OutOrStdout())}
@@ -78,7 +77,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 	}
 	cmd.Flags().StringVar(&listen, "listen", devSite, "`address` to listen on; if the default port is in use, the next free one is chosen")
 	cmd.Flags().StringSliceVar(&env, "env", nil, "environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated")
-	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)
+	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	return cmd
 }
 
@@ -105,7 +104,7 @@ func address(addr string, given bool) (string, error) {
 	}
 }
 
-// dev is a gateway that serves a folder.
+// dev is a gateway that serves a directory.
 type dev struct {
 	dir         string
 	env         []string
@@ -140,7 +139,7 @@ func (d *dev) run(ctx context.Context) error {
 	return caddy.Stop()
 }
 
-// config returns a Caddy configuration that serves only this folder.
+// config returns a Caddy configuration that serves only this directory.
 func (d *dev) config() ([]byte, error) {
 	keep, err := filepath.Abs(filepath.Join(d.dir, hidden))
 	if err != nil {
@@ -167,6 +166,6 @@ func (d *dev) config() ([]byte, error) {
 	})
 }
 
-// stamps returns the change stamps of all files in the folder and of all imported files, which may be outside the
-// folder.
+// stamps returns the change stamps of all files in the directory and of all imported files, which may be outside the
+// directory.
 func (d *dev) stamps() []watch.Stamp { return append(watch.Below(d.dir), d.imported.Stamps()...) }

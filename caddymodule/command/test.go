@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -13,7 +14,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/duration"
-	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
 // Exit codes of the test command.
@@ -28,9 +28,9 @@ func testCommand() *cobra.Command {
 	var t tests
 	var envfiles []string
 	cmd := &cobra.Command{
-		Use: "test [file or folder...]", Short: "Run module tests without a server", GroupID: cli.GroupAuthors,
-		Long: "Run the tests in files such as hello.test.ts against an in-memory gateway with fake\nupstreams " +
-			"and no network access. Without arguments, runs all tests under this folder.\n\nExits with 0 if " +
+		Use: "test [file or directory...]", Short: "Run module tests without a server", GroupID: cli.GroupAuthors,
+		Long: "Run the tests in files such as hello.test.ts against an in-memory gateway with mock\nupstreams " +
+			"and no network access. Without arguments, runs all tests under this directory.\n\nExits with 0 if " +
 			"all tests pass, 1 if any fails, and 2 if none are found.",
 		Example: "  caddy dgate test\n  caddy dgate test hello.test.ts --filter 'says hello'",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -41,6 +41,11 @@ func testCommand() *cobra.Command {
 			if t.Env, err = variablesOf(cmd, envfiles); err != nil {
 				return cli.Exit(exitMisuse, err.Error())
 			}
+			if !cmd.Flags().Changed("envfile") {
+				t.envOf = func(file string) map[string]string {
+					return projectEnv(cmd, findEnv(filepath.Dir(file), foldersOf(args)))
+				}
+			}
 			return t.run(cmd, args)
 		},
 	}
@@ -49,7 +54,7 @@ func testCommand() *cobra.Command {
 	cmd.Flags().Var((*duration.Flag)(&t.Timeout), "timeout", "timeout for each test")
 	cmd.Flags().StringVar(&t.junit, "junit", "", "also write the results to this `file` as JUnit XML")
 	cmd.Flags().BoolVarP(&t.watch, "watch", "w", false, "run tests again when files change, until Ctrl+C")
-	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfile.Usage)
+	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Exit(exitMisuse, err.Error()) })
 	return cmd
 }
@@ -59,6 +64,7 @@ type tests struct {
 	moduletest.Runner
 	junit string
 	watch bool
+	envOf func(file string) map[string]string // if set, gives each test file its variables
 }
 
 func (t tests) run(cmd *cobra.Command, paths []string) error {
@@ -79,6 +85,9 @@ func (t tests) once(ctx context.Context, out io.Writer, names []string) error {
 	report := moduletest.Report{Out: out, Style: styleOf(out)}
 	var files []moduletest.File
 	for _, name := range names {
+		if t.envOf != nil {
+			t.Env = t.envOf(name)
+		}
 		file := t.Run(ctx, name)
 		if ctx.Err() != nil {
 			return cli.Exit(exitInterrupted, "")

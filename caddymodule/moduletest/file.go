@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -36,6 +37,9 @@ type file struct {
 	pool      *js.Pool
 	vm        *js.VM
 	gateways  []*gateway
+
+	mu      sync.Mutex
+	missing []string // the placeholders of secrets and keys that had no value
 }
 
 // nowhere is the network of the test code itself. It rejects all connections.

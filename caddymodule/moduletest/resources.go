@@ -8,12 +8,14 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/dop251/goja"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // resources holds the resources that a test passes to a gateway, as files or inline objects.
@@ -91,8 +93,12 @@ func (r resources) load() (all manifest.Resources, err error) {
 	read := func(reader manifest.Reader, patterns ...string) (manifest.Resources, error) {
 		reader.Env = func(name string) (string, bool) { value, ok := r.env[name]; return value, ok }
 		reader.Listed = slices.Collect(maps.Keys(r.env))
+		reader.WithoutSecrets = true
 		files, err := reader.Read(patterns)
-		return files.Resources, err
+		r.file.mu.Lock()
+		defer r.file.mu.Unlock()
+		r.file.missing = append(r.file.missing, files.Missing...)
+		return withValues(files.Resources), err
 	}
 	if len(r.files) > 0 {
 		found, err := read(manifest.Reader{}, r.files...)
@@ -112,4 +118,29 @@ func (r resources) load() (all manifest.Resources, err error) {
 		all = append(all, found...)
 	}
 	return all, errors.Join(errs...)
+}
+
+// withValues removes the secrets and certificates that have no value, so that a test needs only those that it uses.
+func withValues(all manifest.Resources) manifest.Resources {
+	for _, r := range all {
+		if d, ok := r.Object.(*resource.Domain); ok && d.PrivateKey == resource.Redacted {
+			d.Cert, d.PrivateKey = "", ""
+		}
+	}
+	return slices.DeleteFunc(all, func(r manifest.Resource) bool {
+		secret, ok := r.Object.(*resource.Secret)
+		return ok && secret.Data == resource.Redacted
+	})
+}
+
+// missingValues returns a hint for a failed test if secrets or keys had no value.
+func (f *file) missingValues(failure error) []Line {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if failure == nil || len(f.missing) == 0 {
+		return nil
+	}
+	slices.Sort(f.missing)
+	f.missing = slices.Compact(f.missing)
+	return []Line{{Reason: true, Text: "no value for " + strings.Join(f.missing, ", ") + "; set the variables that this test needs in .env or the gateway's env option"}}
 }

@@ -76,7 +76,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		if !one.Skipped {
 			began := time.Now()
 			one.Err = f.run(ctx, number)
-			one.Lines, one.Took = takeLines(logs), time.Since(began)
+			one.Lines, one.Took = append(takeLines(logs), f.missingValues(one.Err)...), time.Since(began)
 		}
 		result.Tests = append(result.Tests, one)
 	}

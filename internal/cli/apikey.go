@@ -4,7 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -46,11 +49,21 @@ func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, i
 	if err != nil {
 		return err
 	}
+	broken := make(chan os.Signal, 1)
+	signal.Notify(broken, syscall.SIGPIPE) // so that a closed pipe is a write error
+	defer signal.Stop(broken)
 	s.warn(written.Warnings)
 	fmt.Fprintln(s.stderr, "keep the value: it is not stored, and cannot be shown again")
 	delete(in.values, "hash")
 	in.values["value"] = quote(text)
-	return s.print(in.kind, in.render(map[string]string{"namespace": string(quote(in.key().Namespace))}))
+	err = s.print(in.kind, in.render(map[string]string{"namespace": string(quote(in.key().Namespace))}))
+	if err == nil {
+		return nil
+	}
+	if failed := client.Delete(ctx, in.key(), adminclient.Condition{}); failed != nil {
+		return fmt.Errorf("%w; the value is lost, and deleting %s failed: %w", err, in.key(), failed)
+	}
+	return fmt.Errorf("%w; %s was deleted, because its value could not be shown", err, in.key())
 }
 
 // hashValue puts the hash of a text, if there is one, in place of the text.

@@ -32,7 +32,7 @@ namespace go into the one given by -n, or into default.
 --prune deletes resources that the files do not list. It is limited to kinds that
 have a list in the files, even an empty one (routes: []), to namespaces named by
 the files or by -n, and, for documents, to the collections of listed documents.
-Namespaces are never deleted.`
+Namespaces and tokens are never deleted.`
 
 // fileInput are the flags of commands that read resource files.
 type fileInput struct {
@@ -161,6 +161,10 @@ func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use 
 	}
 	status.clear()
 	if err != nil {
+		// Local secrets must not reach a server by accident, so .env is only suggested.
+		if _, missing := os.Stat(".env"); missing == nil && len(f.envfiles) == 0 && strings.Contains(err.Error(), "the environment variable") {
+			return fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
+		}
 		return err
 	}
 	if len(files.Unmatched) > 0 { // which --prune would take for a list of nothing

@@ -89,12 +89,12 @@ func (s *session) printReport(cmd *cobra.Command, r *candidate.Report) error {
 	if s.forPrograms(cmd) {
 		return s.printValue(r)
 	}
-	_, err := fmt.Fprint(s.stdout, reported(r))
+	_, err := fmt.Fprint(s.stdout, s.reported(r))
 	return err
 }
 
 // reported is a report for people.
-func reported(r *candidate.Report) string {
+func (s *session) reported(r *candidate.Report) string {
 	if r.State == candidate.Promoted {
 		return fmt.Sprintf("canary promoted, at index %d\n", r.Index)
 	}
@@ -106,21 +106,21 @@ func reported(r *candidate.Report) string {
 		text += ", by " + oneLine(r.Author)
 	}
 	if r.Mode == candidate.Canary {
-		return text + "\n" + canaryLines(r) + missing(r)
+		return text + "\n" + s.canaryLines(r) + missing(r)
 	}
-	return text + "\n" + rehearsalLines(r) + missing(r) + verdictLine(r)
+	return text + "\n" + s.rehearsalLines(r) + missing(r) + verdictLine(r)
 }
 
-func canaryLines(r *candidate.Report) string {
+func (s *session) canaryLines(r *candidate.Report) string {
 	if r.Began.IsZero() && r.Share == 0 { // it is known only from the history
 		return ""
 	}
-	text := fmt.Sprintf("%s of the clients; of %d requests, the changes touch %d\n", candidate.Percent(r.Share), r.Requests, r.Touched) +
+	text := fmt.Sprintf(s.wording("%s of the clients; %[3]d of %[2]d requests are affected\n", "%s of the clients; of %d requests, the changes touch %d\n"), candidate.Percent(r.Share), r.Requests, r.Touched) +
 		tabbed(func(w *tabwriter.Writer) {
 			fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
 			fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
 		})
-	if text += rejectedLine(r.Rejected, r.Max4xx); r.Unanswered.Canary > 0 {
+	if text += s.rejectedLine(r.Rejected, r.Max4xx); r.Unanswered.Canary > 0 {
 		text += fmt.Sprintf("requests still waiting for a response: %d with the changes, %d without\n", r.Unanswered.Canary, r.Unanswered.Live)
 	}
 	if r.Schedule == nil || r.State != candidate.Running {
@@ -136,20 +136,21 @@ func canaryLines(r *candidate.Report) string {
 	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
 }
 
-func rejectedLine(n candidate.ByGroup, limit *float64) string {
+func (s *session) rejectedLine(n candidate.ByGroup, limit *float64) string {
 	if n.Canary == 0 {
 		return ""
 	}
 	if limit != nil {
-		return fmt.Sprintf("responses with status 4xx, which may rise by %s: %d with the changes, %d without\n", candidate.Percent(*limit), n.Canary, n.Live)
+		return fmt.Sprintf("4xx responses (allowed increase: %s): %d with the changes, %d without\n", candidate.Percent(*limit), n.Canary, n.Live)
 	}
-	return fmt.Sprintf("responses with status 4xx, which are no failures: %d with the changes, %d without\n", n.Canary, n.Live)
+	label := s.wording("4xx responses (not counted as errors)", "responses with status 4xx, which are no failures")
+	return fmt.Sprintf("%s: %d with the changes, %d without\n", label, n.Canary, n.Live)
 }
 
 // shownUntested is how many untested resources a report names.
 const shownUntested = 50
 
-func rehearsalLines(r *candidate.Report) string {
+func (s *session) rehearsalLines(r *candidate.Report) string {
 	var text strings.Builder
 	switch {
 	case r.State == candidate.Over && r.Decided+r.Skipped == 0 && len(r.Undecided) == 0:
@@ -157,9 +158,9 @@ func rehearsalLines(r *candidate.Report) string {
 	case r.Decided == 0 && r.Touched > 0:
 		text.WriteString("no request was decided\n")
 	case r.Changed == 0:
-		fmt.Fprintf(&text, "of %d requests none would change\n", r.Decided)
+		fmt.Fprintf(&text, s.wording("0 of %d requests would change\n", "of %d requests none would change\n"), r.Decided)
 	default:
-		fmt.Fprintf(&text, "of %d requests %d would change:\n", r.Decided, r.Changed)
+		fmt.Fprintf(&text, s.wording("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n"), r.Decided, r.Changed)
 	}
 	text.WriteString(findingLines(r))
 	for _, why := range slices.Sorted(maps.Keys(r.Undecided)) {
@@ -181,7 +182,7 @@ func rehearsalLines(r *candidate.Report) string {
 func findingLines(r *candidate.Report) string {
 	var response, upstream strings.Builder
 	if r.Impact == candidate.ImpactResponse {
-		fmt.Fprintf(&response, "%d would get another response or write other data\n", r.Changed-r.ChangedUpstream)
+		fmt.Fprintf(&response, "%d would get a different response or write different data\n", r.Changed-r.ChangedUpstream)
 	}
 	if r.ChangedUpstream > 0 {
 		fmt.Fprintf(&upstream, "%d differ only in the upstream request or a setting\n", r.ChangedUpstream)

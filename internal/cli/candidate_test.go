@@ -90,7 +90,7 @@ func TestRehearse(t *testing.T) {
 		"accept upstream":    {upstream, upstream, false, 0, two + timeout + "verdict: changed\n"},
 		"accept, undecided":  {unsure, unsure, false, 4, two + timeout + "responses may change too: why\nverdict: changed\n"},
 		"accept, old server": {over, over, false, 2, "rehearsal over\n" + report},
-		"accept, response":   {both, both, false, 2, "rehearsal over\nof 9 requests 3 would change:\n1 would get another response or write other data\n      1  a body\n" + timeout + "verdict: changed\n"},
+		"accept, response":   {both, both, false, 2, "rehearsal over\nof 9 requests 3 would change:\n1 would get a different response or write different data\n      1  a body\n" + timeout + "verdict: changed\n"},
 		"to its end":         {over, over, false, 2, "rehearsal over\n" + report},
 		"no requests":        {nothing, nothing, false, 4, "rehearsal over\nno requests were received, so the changes are untested\n"},
 		"unchanged":          {same, same, false, 0, "rehearsal over\nof 9 requests none would change\nnot exercised by any request: route a/b\nverdict: unchanged\n"},

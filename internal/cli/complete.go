@@ -2,14 +2,20 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"io"
+	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -56,5 +62,117 @@ func completeKeys(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
 			keys = append(keys, cobra.CompletionWithDesc(f.Name+op, f.Help))
 		}
 		return keys, cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// completionTimeout is how long a shell waits for the server.
+const completionTimeout = 5 * time.Second
+
+// shellSafe matches the names that need no quoting. Others are not offered, because clients may choose document IDs.
+var shellSafe = regexp.MustCompile(`^\w[\w.@/-]*$`)
+
+// lookup decodes a response for a completion. It never prompts or prints; on an error, there is nothing to offer.
+func (s *session) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
+	quiet := &session{program: s.program, flags: s.flags, stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard}
+	quiet.flags.output = formatJSON
+	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
+	defer cancel()
+	_ = quiet.connected(cmd, func(client *adminclient.Client) error {
+		data, err := client.Data(ctx, call)
+		return cmp.Or(err, json.Unmarshal(data, into))
+	})
+}
+
+// storedNames returns the names of a kind that begin with prefix, in the scope that -n and args select.
+func (s *session) storedNames(cmd *cobra.Command, kind string, args []string, prefix string) (found []cobra.Completion) {
+	given := map[string]string{}
+	pairs, _, _ := parseArgs(args) // invalid arguments select nothing
+	for _, p := range pairs {
+		given[p.key] = p.value
+	}
+	namespace := cmp.Or(given["namespace"], s.flags.namespace, resource.DefaultNamespace)
+	call := adminclient.Get(nil, "api", "v1", kind)
+	switch resource.MustKind(kind).Scope {
+	case resource.InNamespace:
+		call.Query = url.Values{"namespace": {namespace}}
+	case resource.InCollection:
+		call.Path = append(call.Path, namespace, given["collection"])
+	}
+	var all []struct{ Name, ID string }
+	s.lookup(cmd, call, &all)
+	for _, one := range all {
+		if name := cmp.Or(one.Name, one.ID); strings.HasPrefix(name, prefix) && shellSafe.MatchString(name) {
+			found = append(found, name)
+		}
+	}
+	return found
+}
+
+// completeNames completes the name of a resource.
+func (s *session) completeNames(kind string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		return s.storedNames(cmd, kind, args, word), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// completeArgs completes the arguments of a verb: its resource, field names, and the resources that fields refer to.
+func (s *session) completeArgs(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
+	nameField := kind.KeyFields()[len(kind.KeyFields())-1]
+	isName := func(arg string) bool { return !strings.Contains(arg, "=") || strings.HasPrefix(arg, nameField+"=") }
+	return func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		field, _, isPair := strings.Cut(word, "=")
+		if !isPair {
+			field = nameField
+		}
+		target, refers := resource.ByName(field)
+		if field == nameField {
+			target, refers = kind, cmd.Name() != "create" && !slices.ContainsFunc(args, isName)
+		}
+		if f, ok := kind.FieldByName(field); ok && refers && !f.Secret && slices.Contains(allowed, field) {
+			start := strings.LastIndexAny(word, "=,") + 1
+			if found := s.storedNames(cmd, target.Name, args, word[start:]); len(found) > 0 {
+				for i := range found {
+					found[i] = word[:start] + found[i]
+				}
+				return found, cobra.ShellCompDirectiveNoFileComp
+			}
+		}
+		return completeKeys(kind, allowed)(cmd, args, word)
+	}
+}
+
+// completeKindAndName completes a kind, and then the name of one of its resources.
+func (s *session) completeKindAndName(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	if len(args) == 0 {
+		return resource.KindNames(), cobra.ShellCompDirectiveNoFileComp
+	}
+	if kind, ok := resource.ByName(args[0]); ok && len(args) == 1 {
+		return s.completeNames(kind.Name)(cmd, nil, word)
+	}
+	return nil, cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeIndexes completes the indexes of recent transactions. A kind and a name in args restrict them.
+func (s *session) completeIndexes(cmd *cobra.Command, args []string, _ string) (indexes []cobra.Completion, _ cobra.ShellCompDirective) {
+	query := url.Values{"limit": {"20"}, "namespace": {strings.TrimPrefix(s.flags.namespace, everywhere)}}
+	var all []resource.Transaction
+	if filterHistory(query, args) == nil {
+		s.lookup(cmd, adminclient.Get(query, "history"), &all)
+	}
+	for _, t := range all {
+		indexes = append(indexes, cobra.CompletionWithDesc(strconv.FormatUint(t.Index, 10), t.Time.Local().Format(time.DateTime)))
+	}
+	return indexes, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
+}
+
+// completeFlags registers completions for the flags of cmd and its subcommands that name a resource.
+func (s *session) completeFlags(cmd *cobra.Command) {
+	for _, kind := range []string{"route", "service", "consumer"} {
+		if cmd.Flags().Lookup(kind) != nil {
+			_ = cmd.RegisterFlagCompletionFunc(kind, s.completeNames(kind))
+		}
+	}
+	for _, sub := range cmd.Commands() {
+		s.completeFlags(sub)
 	}
 }

@@ -63,9 +63,6 @@ func (in *input) put(ctx context.Context, client *adminclient.Client, body []byt
 }
 
 func deleteAll(ctx context.Context, client *adminclient.Client, in *input) error {
-	if in.word("id") != "" {
-		return errors.New("input error: either an id or --all, not both")
-	}
 	namespace, collection, err := in.collection()
 	if err != nil {
 		return err
@@ -74,6 +71,9 @@ func deleteAll(ctx context.Context, client *adminclient.Client, in *input) error
 }
 
 func (in *input) collection() (namespace, collection string, err error) {
+	if in.word("id") != "" {
+		return "", "", errors.New("input error: either an id or --all, not both")
+	}
 	values := in.keyValues()
 	if values[0] == everywhere {
 		return "", "", errors.New("input error: documents require a single namespace, not *")

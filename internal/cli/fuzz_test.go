@@ -40,8 +40,8 @@ func FuzzArgs(f *testing.F) {
 				continue
 			}
 			var members map[string]any
-			if err := json.Unmarshal(in.echo(), &members); err != nil {
-				t.Fatalf("%q makes %s: %v", line, in.echo(), err)
+			if err := json.Unmarshal(in.echo(false), &members); err != nil {
+				t.Fatalf("%q makes %s: %v", line, in.echo(false), err)
 			}
 			_, err = resource.Decode(kind, in.object(), resource.Strict)
 			var refused *resource.Error

@@ -11,10 +11,13 @@ import (
 )
 
 // usage is what follows the verb in the first line of help.
-func usage(kind *resource.Kind, allowed []string) string {
+func usage(kind *resource.Kind, allowed, required []string) string {
 	name := kind.KeyFields()[len(kind.KeyFields())-1]
 	if !slices.Contains(allowed, name) {
 		return ""
+	}
+	if !slices.Contains(required, name) {
+		return " [" + name + "] [key=value…]"
 	}
 	if len(allowed) > len(kind.KeyFields()) {
 		return " <" + name + "> [key=value…]"
@@ -62,17 +65,17 @@ func example(program string, kind *resource.Kind, v verb) string {
 
 // typeHelp says how values of a field type are written on a command line.
 var typeHelp = map[string]string{
-	"string": "text", "strings": "list", "int": "number", "ints": "numbers", "bool": "true/false", "duration": "duration", "time": "time", "bytes": "file", "json": "JSON",
+	"strings": "list", "int": "number", "ints": "numbers", "bool": "true/false", "duration": "duration", "time": "time", "bytes": "file", "json": "JSON",
 }
 
 // fieldHelp describes the fields that a verb takes.
 func fieldHelp(kind *resource.Kind, fields func(*resource.Kind) (allowed, required []string)) string {
 	allowed, required := fields(kind)
 	if len(allowed) == 0 {
-		return "It takes no keys."
+		return "It takes no fields."
 	}
 	var b strings.Builder
-	b.WriteString("Keys:\n")
+	b.WriteString("Fields:\n")
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, f := range kind.Fields {
 		if !slices.Contains(allowed, f.Name) {
@@ -84,7 +87,7 @@ func fieldHelp(kind *resource.Kind, fields func(*resource.Kind) (allowed, requir
 		case slices.Contains(required, f.Name):
 			need = "required"
 		case f.Default != "":
-			need = "default " + f.Default
+			need = "default: " + f.Default
 		}
 		_, _ = table.Write([]byte("  " + f.Name + "\t" + kindOf + "\t" + need + "\t" + f.Help + "\n"))
 	}

@@ -26,21 +26,14 @@ func (s *session) historyCommand() *cobra.Command {
 Each line is a transaction; pass its index to revert to undo it.`,
 		Example:           "  " + s.program.Name + " history\n  " + s.program.Name + " history route users\n  " + s.program.Name + " history show 1240",
 		Args:              argCount(0, 2, "input error: history takes a kind and a name, as in history route users"),
-		ValidArgsFunction: completeKinds,
+		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{"limit": {strconv.Itoa(limit)}, "author": {author}, "namespace": {strings.TrimPrefix(s.flags.namespace, everywhere)}}
 			if before > 0 {
 				query.Set("before", strconv.FormatUint(before, 10))
 			}
-			if len(args) > 0 {
-				kind, err := kindOf(args[0])
-				if err != nil {
-					return err
-				}
-				query.Set("kind", kind.Name)
-			}
-			if len(args) > 1 {
-				query.Set("name", args[1])
+			if err := filterHistory(query, args); err != nil {
+				return err
 			}
 			show := decoded(func(all []resource.Transaction) error { return s.printHistory(all, limit) })
 			if s.forPrograms(cmd) {
@@ -52,6 +45,7 @@ Each line is a transaction; pass its index to revert to undo it.`,
 	cmd.Flags().StringVar(&author, "author", "", "only changes made by this `name`")
 	cmd.Flags().IntVar(&limit, "limit", limit, "the `number` of transactions to show, up to 1000")
 	cmd.Flags().Uint64Var(&before, "before", 0, "only transactions before this `index`")
+	_ = cmd.RegisterFlagCompletionFunc("before", s.completeIndexes)
 	cmd.AddCommand(s.showHistoryCommand(), helpCommand(cmd))
 	return cmd
 }
@@ -65,12 +59,19 @@ func kindOf(word string) (*resource.Kind, error) {
 	return kind, nil
 }
 
-// completeKinds completes a first argument that is a kind.
-func completeKinds(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+// filterHistory adds the kind and the name in args, if any, to a query.
+func filterHistory(query url.Values, args []string) error {
 	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+		kind, err := kindOf(args[0])
+		if err != nil {
+			return err
+		}
+		query.Set("kind", kind.Name)
 	}
-	return resource.KindNames(), cobra.ShellCompDirectiveNoFileComp
+	if len(args) > 1 {
+		query.Set("name", args[1])
+	}
+	return nil
 }
 
 func (s *session) printHistory(all []resource.Transaction, limit int) error {
@@ -135,7 +136,7 @@ func (s *session) showHistoryCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "show <index>", Short: "Show a transaction with the fields that it changed",
 		Example: "  " + s.program.Name + " history show 1240",
-		Args:    takesIndex("history show"), ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    takesIndex("history show"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			show := decoded(s.printTransaction)
 			if s.forPrograms(cmd) {

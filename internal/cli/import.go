@@ -14,14 +14,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-const importHelp = `Import resources from an original DGate, or routes from an OpenAPI document.
+const importHelp = `Import an OpenAPI description, a Kong configuration, or an original DGate.
 
 Given a Swagger 2.0 or OpenAPI 3.0 or 3.1 file (YAML or JSON), each operation
 becomes a route in the namespace selected by -n, with a validate policy for its
 parameters and body. Warnings name what is not checked. References may lead to
 local files, but not to the network. Routes proxy to --service, or to a service
-created from the first server, whose path prefixes the route paths. If a route
-already exists for a method and path, only its first validate step is updated.
+created from the first server, whose path prefixes the route paths. On an existing
+route, the first validate step is replaced, and with --security the imported
+authentication too. --verbose lists every occurrence of a warning.
 --security turns security schemes into key-auth, jwt and auth steps.
 --preflight passes CORS preflight requests to an API that handles them itself.
 
@@ -30,8 +31,8 @@ them: all namespaces, unless -n is given.
 
 The command shows a plan (+ create, ~ change) and asks for confirmation if run in
 a terminal. It stores resources in one transaction, then documents in batches.
-An import can be repeated. It lists the resources that an earlier import of the
-same files made and that they no longer have; --prune deletes them.
+An import can be repeated. It lists the resources that were removed from the
+files since the last import; --prune deletes them.
 
 Resources that are invalid here or that the original does not expose (secret
 values, documents in private collections) are skipped and listed with the reason.
@@ -81,7 +82,7 @@ func (s *session) importCommand() *cobra.Command {
 	set.StringVar(&im.issuer, "issuer", "", "`URL` of the issuer of bearer tokens, for --security")
 	set.StringVar(&im.audience, "audience", "", "`audience` that bearer tokens must have, for --security")
 	set.BoolVar(&im.preflight, "preflight", false, "add routes that pass CORS preflight requests to the API of an OpenAPI document")
-	set.BoolVar(&im.prune, "prune", false, "delete the resources of an earlier import that the files no longer have")
+	set.BoolVar(&im.prune, "prune", false, "delete the resources that were removed from the files since the last import")
 	set.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")
 	set.BoolVar(&im.dryRun, "dry-run", false, "show the plan without storing anything")
 	return cmd

@@ -115,17 +115,19 @@ func helpOrNoTopic(cmd *cobra.Command, args []string) error {
 
 func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	allowed, required := v.fields(kind)
+	var dryRun bool
 	var shown *resource.Kind // what the output may be the source of
 	if v.name == showing {
 		shown = kind
 	}
 	cmd := &cobra.Command{
-		Use:     v.name + usage(kind, allowed),
+		Use:     v.name + usage(kind, allowed, required),
 		Aliases: v.aliases,
 		Short:   summary(kind, v),
 		Long:    summary(kind, v) + ".\n\n" + fieldHelp(kind, v.fields),
 		Example: example(s.program.Name, kind, v),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			s.warnAboutFile(cmd, args)
 			in, err := s.readInput(kind, args, allowed)
 			if err != nil {
 				return err
@@ -146,18 +148,24 @@ func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 				return err
 			}
 			defer client.Close()
+			if dryRun {
+				return s.dryRun(cmd.Context(), cmd, client, in)
+			}
 			if err := v.run(cmd.Context(), s, client, in); err != nil {
 				return err
 			}
 			return s.end()
 		},
-		ValidArgsFunction: completeKeys(kind, allowed),
+		ValidArgsFunction: s.completeArgs(kind, allowed),
 	}
 	if kind.Scope == resource.InCollection {
 		s.documentFlags(cmd, v)
 	}
 	if v.name == "create" || v.name == "set" || v.name == "delete" {
 		s.strictFlag(cmd)
+	}
+	if dryRuns[v.name] != nil {
+		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
 	}
 	return cmd
 }
@@ -172,7 +180,7 @@ func runCreate(ctx context.Context, s *session, client *adminclient.Client, in *
 		fmt.Fprintln(s.stderr, note)
 	}
 	s.warn(written.Warnings)
-	return s.print(in.kind, in.echo())
+	return s.print(in.kind, in.echo(s.terminal))
 }
 
 func runDelete(ctx context.Context, s *session, client *adminclient.Client, in *input) error {

@@ -71,6 +71,9 @@ func (s *session) print(kind *resource.Kind, data json.RawMessage) error {
 	var err error
 	switch s.flags.output {
 	case formatYAML:
+		if s.terminal && kind != nil {
+			data = withUnits(kind, data)
+		}
 		out, err = toYAML(data)
 	case formatTable:
 		if s.terminal && kind != nil {

@@ -28,11 +28,11 @@ func (s *session) showPlan(cmd *cobra.Command, p *plan) error {
 		s.showChange(e.Action, e.Kind, e.Key, e.Fields)
 	}
 	if !p.differs() {
-		_, err := fmt.Fprintf(s.stdout, "nothing to change; %s as listed\n", resources(len(p.ops)))
+		_, err := fmt.Fprintf(s.stdout, "nothing to change; %s\n", s.unchanged(len(p.ops), "listed"))
 		return err
 	}
-	_, err := fmt.Fprintf(s.stdout, "%d to create, %d to change, %d to delete; %s as listed\n",
-		count[adminapi.Created], count[adminapi.Changed], count[adminapi.Deleted], resources(count[adminapi.Unchanged]))
+	_, err := fmt.Fprintf(s.stdout, "%d to create, %d to change, %d to delete; %s\n",
+		count[adminapi.Created], count[adminapi.Changed], count[adminapi.Deleted], s.unchanged(count[adminapi.Unchanged], "listed"))
 	return err
 }
 
@@ -100,11 +100,15 @@ func nameOf(name string, key map[string]string) string {
 	return oneLine(kind.KeyOf(values...).String())
 }
 
-func resources(n int) string {
-	if n == 1 {
-		return "1 resource is"
+// unchanged formats the number of resources that a plan does not change.
+func (s *session) unchanged(n int, as string) string {
+	switch {
+	case s.terminal:
+		return fmt.Sprintf("%d unchanged", n)
+	case n == 1:
+		return "1 resource is as " + as
 	}
-	return fmt.Sprintf("%d resources are", n)
+	return fmt.Sprintf("%d resources are as %s", n, as)
 }
 
 // describe is a difference on one line.

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
@@ -82,9 +81,12 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitOK
+	}
+	if cmd == root {
+		err = cmp.Or(verbFirst(root, args), err)
 	}
 	if text := err.Error(); text != "" {
 		fmt.Fprintln(stderr, text)
@@ -119,19 +121,6 @@ func (e exitError) Error() string { return e.text }
 
 // Exit is an error that ends the program with a code of its own. Without a text nothing is printed.
 func Exit(code int, text string) error { return exitError{code, text} }
-
-// noTopic is the error about a word that is no command below parent.
-func noTopic(parent *cobra.Command, word string) error {
-	var names []string
-	for _, cmd := range parent.Commands() {
-		names = append(names, cmd.Name())
-	}
-	text := "No help topic for '" + word + "'"
-	if near := resource.Nearest(word, names); near != "" {
-		text += "; did you mean " + near + "?"
-	}
-	return exitError{exitNoTopic, text}
-}
 
 // rootCommand builds the tree anew: it is short, and shares nothing between runs.
 func (s *session) rootCommand() *cobra.Command {
@@ -168,6 +157,8 @@ func (s *session) rootCommand() *cobra.Command {
 	root.AddCommand(s.backupCommand(), s.restoreCommand(), s.versionCommand())
 	root.SetHelpCommand(helpCommand(root))
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
+	_ = root.RegisterFlagCompletionFunc("namespace", s.completeNames("namespace"))
+	s.completeFlags(root)
 	return root
 }
 

@@ -16,8 +16,8 @@ var echoed = map[string]map[string]string{
 }
 
 // echo is the answer to a create: the input, as the original client printed it, without secrets and
-// files.
-func (in *input) echo() []byte {
+// files. A terminal gets the actual namespace instead of an empty one.
+func (in *input) echo(terminal bool) []byte {
 	shown := &input{kind: in.kind, values: maps.Clone(in.values)}
 	for _, f := range in.kind.Fields {
 		if f.Secret && in.word(f.Name) != "" {
@@ -30,6 +30,9 @@ func (in *input) echo() []byte {
 	further := map[string]string{}
 	if in.kind.Scope != resource.Global {
 		further["namespace"] = `""`
+		if terminal {
+			further["namespace"] = string(quote(in.key().Namespace))
+		}
 	}
 	maps.Copy(further, echoed[in.kind.Name])
 	return shown.render(further)

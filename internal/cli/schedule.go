@@ -27,7 +27,7 @@ func (s *session) runScheduleCommand() *cobra.Command {
 		Use: "run <module>", Short: "Run a module's scheduled hook now",
 		Long:              "Run a module's scheduled hook now, on the node at --admin. If the job is running\non any node, waits for that run first. Fails if the new run fails.",
 		Example:           "  " + s.program.Name + " schedule run clean",
-		ValidArgsFunction: cobra.NoFileCompletions,
+		ValidArgsFunction: s.completeNames("module"),
 		Args:              argCount(1, 1, "schedule run takes the name of one module, as in schedule run clean"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := map[string]string{"module": args[0]}

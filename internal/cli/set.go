@@ -17,20 +17,9 @@ import (
 // runSet changes the fields that are given and leaves the others, unless somebody else has changed
 // the resource in between.
 func runSet(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
-	if !in.saysMore() {
-		return errors.New("input error: nothing to set; values are given as key=value")
-	}
-	data, err := client.Get(ctx, in.key())
+	before, version, err := in.stored(ctx, client)
 	if err != nil {
 		return err
-	}
-	var before map[string]json.RawMessage
-	if err := json.Unmarshal(data, &before); err != nil {
-		return err
-	}
-	var version uint64
-	if err := json.Unmarshal(before["version"], &version); err != nil {
-		return fmt.Errorf("the response has no version: %w", err)
 	}
 	body, err := in.over(before)
 	if err != nil {
@@ -45,6 +34,24 @@ func runSet(ctx context.Context, s *session, client *adminclient.Client, in *inp
 	}
 	s.warn(written.Warnings)
 	return s.print(in.kind, withoutFiles(in.kind, written.Object))
+}
+
+// stored returns the fields and the version of the resource that set changes.
+func (in *input) stored(ctx context.Context, client *adminclient.Client) (fields map[string]json.RawMessage, version uint64, err error) {
+	if !in.saysMore() {
+		return nil, 0, errors.New("input error: nothing to set; values are given as key=value")
+	}
+	data, err := client.Get(ctx, in.key())
+	if err != nil {
+		return nil, 0, err
+	}
+	if err := json.Unmarshal(data, &fields); err != nil {
+		return nil, 0, err
+	}
+	if err := json.Unmarshal(fields["version"], &version); err != nil {
+		return nil, 0, fmt.Errorf("the response has no version: %w", err)
+	}
+	return fields, version, nil
 }
 
 // saysMore tells whether something is given beside the name of the resource.

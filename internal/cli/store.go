@@ -220,8 +220,8 @@ func (im *importer) show(cmd *cobra.Command, plans []*plan) error {
 	if len(plans) == 1 {
 		return nil
 	}
-	_, err := fmt.Fprintf(im.session.notes(cmd), "documents: %d to create, %d to change; %s as read\n",
-		count[adminapi.Created], count[adminapi.Changed], resources(count[adminapi.Unchanged]))
+	_, err := fmt.Fprintf(im.session.notes(cmd), "documents: %d to create, %d to change; %s\n",
+		count[adminapi.Created], count[adminapi.Changed], im.session.unchanged(count[adminapi.Unchanged], "read"))
 	return err
 }
 

@@ -67,13 +67,20 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 			columns = append(columns, f)
 		}
 	}
+	if f, _ := kind.FieldByName("value"); bearer(kind) && len(rows) == 1 && says(f, rows[0][f.Name]) {
+		columns = append(columns, f) // a key that was just generated
+	}
 	for i, f := range columns {
 		fmt.Fprint(w, tab(i), strings.ToUpper(f.Name))
 	}
 	fmt.Fprintln(w)
 	for _, row := range rows {
 		for i, f := range columns {
-			fmt.Fprint(w, tab(i), shorten(cell(f, row[f.Name])))
+			text := cell(f, row[f.Name])
+			if !f.Secret {
+				text = shorten(text)
+			}
+			fmt.Fprint(w, tab(i), text)
 		}
 		fmt.Fprintln(w)
 	}

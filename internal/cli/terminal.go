@@ -21,26 +21,50 @@ func (s *session) chooseOutput(cmd *cobra.Command) {
 
 // readable rewrites resources for a table on a terminal: durations lose their zero parts, and steps their options.
 func readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error) {
-	rows, err := tableRows(data)
+	rows, err := tableRows(withUnits(kind, data))
 	if err != nil {
 		return nil, err
 	}
 	for _, row := range rows {
-		for _, f := range kind.Fields {
-			var d time.Duration
-			var steps []json.RawMessage
-			switch {
-			case f.Type == "duration" && json.Unmarshal(row[f.Name], &d) == nil && d != 0:
-				row[f.Name], err = json.Marshal(readableDuration(d))
-			case f.Name == "use" && json.Unmarshal(row[f.Name], &steps) == nil:
-				row[f.Name], err = json.Marshal(stepNames(steps))
-			}
-			if err != nil {
+		var steps []json.RawMessage
+		if json.Unmarshal(row["use"], &steps) == nil {
+			if row["use"], err = json.Marshal(stepNames(steps)); err != nil {
 				return nil, err
 			}
 		}
 	}
 	return resource.PlainJSON(rows)
+}
+
+// withUnits replaces the nanoseconds in a resource, or a list of them, with strings such as 5s.
+func withUnits(kind *resource.Kind, data json.RawMessage) json.RawMessage {
+	var list []json.RawMessage
+	if json.Unmarshal(data, &list) == nil {
+		for i := range list {
+			list[i] = withUnits(kind, list[i])
+		}
+		data, _ = resource.PlainJSON(list) // the items are valid JSON
+		return data
+	}
+	members, err := membersOf(data)
+	if err != nil {
+		return data
+	}
+	for i, m := range members {
+		var d time.Duration
+		if f, ok := kind.FieldByName(m.name); ok && f.Type == "duration" && json.Unmarshal(m.value, &d) == nil && d != 0 {
+			members[i].value = quote(readableDuration(d))
+		}
+	}
+	return objectOf(members)
+}
+
+// wording chooses between two forms of a message. A pipe gets the released one, which scripts may match.
+func (s *session) wording(terminal, pipe string) string {
+	if s.terminal {
+		return terminal
+	}
+	return pipe
 }
 
 // readableDuration formats a duration as it would be typed: 2m instead of 2m0s.

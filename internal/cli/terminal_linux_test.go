@@ -17,6 +17,10 @@ func TestTablesOnTerminal(t *testing.T) {
 		{"service list -o json", `"requestTimeout"`, `"requestTimeout"`},
 		{"service get s", `"requestTimeout"`, `"requestTimeout"`},
 		{"route list", " cache", `"ttl": "1h"`},
+		{"service get s -o yaml", "requestTimeout: 2m", "requestTimeout: 120000000000"},
+		{"service list -o yaml", "connectTimeout: 1.5s", "connectTimeout: 1500000000"},
+		{"consumer create ada", `"namespace": "default"`, `"namespace": ""`},
+		{"consumer delete ada --dry-run", "; 0 unchanged", "; 0 resources are as listed"},
 		{"status", "NAME  ", `"members"`},
 	} {
 		terminal, screen := openTerminal(t)

@@ -32,12 +32,12 @@ func (t *trial) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Var((*duration.Flag)(&t.rehearse), "rehearse", "apply nothing; report which live requests would get a different response over this `duration`")
 	flags.StringVar(&t.maxUndecided, "max-undecided", "", "`percentage` of the affected requests that a conclusive rehearsal may leave undecided (default 0%)")
-	flags.StringVar(&t.accept, "accept", "", "`impact` with which a rehearsal still exits with 0: upstream, if only upstream requests or settings differ")
+	flags.StringVar(&t.accept, "accept", "", "ignore differences of this `impact` in a rehearsal's exit code: upstream")
 	flags.StringVar(&t.canary, "canary", "", "apply the changes to this `share` of clients, such as 5%, or with --step to 5%,25%,100% in turn")
-	flags.Var((*duration.Flag)(&t.step), "step", "`duration` of each share of a canary, after which the server advances it, and finally promotes it")
+	flags.Var((*duration.Flag)(&t.step), "step", "`duration` of each canary step; the canary is promoted after the last one")
 	flags.StringVar(&t.minRequests, "min-requests", "", "`number` of affected requests that a canary with --step must serve before it is promoted (default 20)")
-	flags.StringVar(&t.maxErrors, "max-errors", "", "`percentage` by which the canary's error rate may exceed the baseline (default 1%)")
-	flags.String("max-4xx", "", "`percentage` by which the canary's rate of 4xx responses may exceed the baseline (default: not judged)")
+	flags.StringVar(&t.maxErrors, "max-errors", "", "percentage `points` by which the canary's error rate may exceed the baseline (default 1%)")
+	flags.String("max-4xx", "", "percentage `points` by which the canary's rate of 4xx responses may exceed the baseline (default: not judged)")
 	flags.BoolVar(&t.wait, "wait", false, "wait until the canary is promoted or aborted")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		ways := slices.DeleteFunc([]string{"rehearse", "canary", "dry-run"}, func(name string) bool { return !flags.Changed(name) })
@@ -235,7 +235,7 @@ func (w *waiter) canary() error {
 		return err
 	}
 	if w.report.State == candidate.Promoted { // the history has no counts
-		fmt.Fprint(w.notes(w.cmd), rejectedLine(rejected, limit))
+		fmt.Fprint(w.notes(w.cmd), w.rejectedLine(rejected, limit))
 	}
 	if err := w.printReport(w.cmd, w.report); err != nil || w.report.State == candidate.Promoted {
 		return err

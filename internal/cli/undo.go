@@ -62,7 +62,7 @@ Fails if one of its resources has changed since, or if a newer resource depends
 on one that would be deleted. Secrets, keys and tokens are not restored: see
 rollback. Asks for confirmation if run in a terminal.`,
 		Example: "  " + s.program.Name + " revert 1240 --dry-run",
-		Args:    takesIndex("revert"), ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    takesIndex("revert"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			index, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
@@ -87,7 +87,7 @@ different version, or the one given by --to. Without --to, a second rollback
 undoes the first. Asks for confirmation if run in a terminal.`,
 		Example:           "  " + s.program.Name + " rollback route users\n  " + s.program.Name + " rollback module auth --to 1240\n  " + s.program.Name + " rollback document ada collection=people",
 		Args:              argCount(2, math.MaxInt, "input error: rollback takes a kind and a name, as in rollback route users"),
-		ValidArgsFunction: completeKinds,
+		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			kind, err := kindOf(args[0])
 			if err != nil {
@@ -109,6 +109,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 		},
 	}
 	cmd.Flags().Uint64Var(&version, "to", 0, "`version` to restore: an index shown by history")
+	_ = cmd.RegisterFlagCompletionFunc("to", s.completeIndexes)
 	u.register(s, cmd)
 	return cmd
 }

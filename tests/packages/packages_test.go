@@ -34,8 +34,8 @@ const head = `# Packages
 
 Written by ` + "`go test ./tests/packages -update`" + `, which calls each of these packages in a module. Do not edit.
 
-How modules import packages is said in [web standards](../web.md#npm-packages). Others work if
-they need nothing but what is listed there.
+See [npm packages](../web.md#npm-packages) for how to import them. Other packages work if
+they use only the supported APIs.
 
 | package | version | works |
 | --- | --- | --- |

@@ -79,7 +79,7 @@ func TestDevEnvFile(t *testing.T) {
 	p.save(".env", "STAGE=local\nSIGN=hunter2\n")
 	p.save("hello.ts", `import { getSecret } from "dgate/secret"; export const requestHandler = () => new Response(process.env.STAGE + " " + getSecret("sign"))`)
 	p.save("resources.yaml", `{modules: [{name: m, payloadFile: hello.ts}], routes: [{name: r, paths: [/], methods: [GET], modules: [m]}], secrets: [{name: sign, data: "{env.SIGN}"}]}`)
-	defer p.serve(c, "--env", "STAGE", "--envfile", filepath.Join(p.dir, ".env"))()
+	defer p.serve(c, "--env", "STAGE")()
 	p.await("+ route r")
 	p.get("/", http.StatusOK, "local hunter2")
 }

@@ -57,7 +57,7 @@ func (c *checker) bypassWarning(d *draft) {
 			if old := d.stored(p.Resource.Name); old != nil && slices.Contains(old.Resource.Paths, path) && bypass(d.base.Router, old, slices.Index(old.Resource.Paths, path), avoids) != nil {
 				continue
 			}
-			c.warn("route %s: %s goes to route %s, past its guards, and some upstreams read that as the same path: set strictPaths on namespace %s",
+			c.warn("route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: set strictPaths on namespace %s",
 				p.Resource.Name, found.Path, found.Route, d.res.Name)
 			return
 		}

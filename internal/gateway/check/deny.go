@@ -86,7 +86,7 @@ func (c *checker) checkDenials() {
 					}
 				}
 			case c.changed[key] && denied.all:
-				fe := resource.Invalid("use", "", "denyByDefault of namespace %s would respond to all requests of the route with 403, because %s", key.Namespace, denied.reason)
+				fe := resource.Invalid("use", "", "denyByDefault of namespace %s would reject every request to this route, because %s", key.Namespace, denied.reason)
 				fe.Sentence = "use: " + fe.Problem
 				c.reject(key, fe)
 			case c.changed[key] || from == nil || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:

@@ -25,7 +25,7 @@ func TestFindings(t *testing.T) {
 		mirror  = `route a GET /a >s {"compress":{"service":"t"}} `
 	)
 	for name, tt := range map[string]struct{ before, change, want string }{
-		"unguarded":                   {deny, a, "error: use: denyByDefault of namespace default would respond to all requests of the route with 403, because " + noGuard},
+		"unguarded":                   {deny, a, "error: use: denyByDefault of namespace default would reject every request to this route, because " + noGuard},
 		"in the same change":          {"", "namespace n deny; service n/s; route n/a GET /a >s", "error: " + noGuard},
 		"guarded":                     {deny, a + "login", ""},
 		"guarded by the service":      {deny + "service s login", a, ""},
@@ -58,7 +58,7 @@ func TestFindings(t *testing.T) {
 		"turned off":                  {closed, "namespace default", "namespace default: denyByDefault is turned off\nGET /a no longer gets 403 from denyByDefault (route a)"},
 		"turned off without effect":   {deny + a + "login", "namespace default", "denyByDefault is turned off"},
 
-		"guard with a bypass":      {"route b * /* >s", a + "login", "route a: /A goes to route b, past its guards, and some upstreams read that as the same path: set strictPaths on namespace default"},
+		"guard with a bypass":      {"route b * /* >s", a + "login", "route a: /A goes to route b instead, but some upstreams read it as the guarded path: set strictPaths on namespace default"},
 		"bypass added later":       {a + "login", "route b * /* >s public", "route a: /A goes to route b"},
 		"bypass by another name":   {"service t; route b * /* >t", a + "login", "route a: /A goes to route b"},
 		"bypass that existed":      {"route b * /* >s;" + a + "login", "route b * /*,/b >s", ""},

@@ -1,0 +1,70 @@
+package command
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
+)
+
+// envfileUsage is the help of --envfile for the commands that have a default.
+const envfileUsage = envfile.Usage + ` (default: the project's .env; "" for none)`
+
+// findEnv returns the nearest .env file in or above dir, or "". It looks only within roots and the working directory.
+func findEnv(dir string, roots []string) string {
+	dir, _ = filepath.Abs(dir) // on an error, no root contains it
+	contains := func(root string) bool {
+		root, _ = filepath.Abs(root)
+		rel, err := filepath.Rel(root, dir)
+		return err == nil && filepath.IsLocal(rel)
+	}
+	for last := ""; dir != last && (contains(".") || slices.ContainsFunc(roots, contains)); last, dir = dir, filepath.Dir(dir) {
+		name := filepath.Join(dir, ".env")
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
+			return name
+		}
+	}
+	return ""
+}
+
+// projectEnv returns the variables of a result of [findEnv]. An invalid file gets only a warning, because it may be
+// meant for another program.
+func projectEnv(cmd *cobra.Command, file string) map[string]string {
+	if file == "" {
+		return nil
+	}
+	values := map[string]string{}
+	warnings, err := envfile.Load([]string{file}, func(name, value string) error {
+		if own, set := os.LookupEnv(name); set { //nolint:forbidigo // the environment takes precedence over files
+			value = own
+		}
+		values[name] = value
+		return nil
+	})
+	if err != nil {
+		warnings = append(warnings, "ignoring .env: "+err.Error())
+	}
+	for _, warning := range warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+	}
+	return values
+}
+
+// loadEnv adds the variables of files to the process. Without --envfile, it uses the .env for path, if that is a
+// directory.
+func loadEnv(cmd *cobra.Command, files []string, path string) error {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() || cmd.Flags().Changed("envfile") {
+		_, err := variablesOf(cmd, files)
+		return err
+	}
+	for name, value := range projectEnv(cmd, findEnv(path, []string{path})) {
+		if err := envfile.Setenv(name, value); err != nil {
+			return fmt.Errorf(".env: %q: %w", name, err)
+		}
+	}
+	return nil
+}

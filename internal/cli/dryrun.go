@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// dryRuns has the verbs that take --dry-run. Each function returns the operations that its verb would perform.
+var dryRuns = map[string]func(context.Context, *session, *adminclient.Client, *input) ([]adminclient.Operation, error){
+	"set": setOperations, "delete": deleteOperations,
+}
+
+// dryRun prints the plan of a verb. It uses the apply endpoint, because PUT and DELETE have no dry run.
+func (s *session) dryRun(ctx context.Context, cmd *cobra.Command, client *adminclient.Client, in *input) error {
+	ops, err := dryRuns[cmd.Name()](ctx, s, client, in)
+	if err != nil {
+		return err
+	}
+	all := adminapi.Applied{Results: []adminapi.Effect{}}
+	for batch := range slices.Chunk(ops, maxOperations) {
+		effects, err := client.Plan(ctx, batch)
+		if err != nil {
+			return withLinked(ctx, client, in.key(), err)
+		}
+		s.warn(effects.Warnings)
+		all.Index, all.ReadOnly, all.Results = effects.Index, effects.ReadOnly, append(all.Results, effects.Each...)
+	}
+	data, err := resource.PlainJSON(all)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(s.showPlan(cmd, &plan{ops: ops, effects: &adminclient.Effects{Each: all.Results, JSON: data}}), s.checkStrict())
+}
+
+func setOperations(ctx context.Context, _ *session, client *adminclient.Client, in *input) ([]adminclient.Operation, error) {
+	before, version, err := in.stored(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	body, err := in.over(before)
+	if err != nil {
+		return nil, err
+	}
+	if in.kind.Scope == resource.InCollection { // body is only the document's data
+		maps.Copy(before, in.values)
+		before["data"] = body
+		if body, err = resource.PlainJSON(before); err != nil {
+			return nil, err
+		}
+	}
+	obj, err := resource.Decode(in.kind, body, resource.Strict)
+	if err != nil {
+		return nil, fmt.Errorf("input error: %w", err)
+	}
+	obj.SetKey(in.key())
+	return []adminclient.Operation{{Put: obj, Version: &version}}, nil
+}
+
+func deleteOperations(ctx context.Context, s *session, client *adminclient.Client, in *input) (ops []adminclient.Operation, err error) {
+	if !s.flags.all {
+		return []adminclient.Operation{{Delete: in.key()}}, nil
+	}
+	namespace, collection, err := in.collection()
+	if err != nil {
+		return nil, err
+	}
+	err = eachDocument(ctx, client, namespace, collection, func(document json.RawMessage) error {
+		key, err := keyOf(in.kind, document)
+		ops = append(ops, adminclient.Operation{Delete: key})
+		return err
+	})
+	return ops, err
+}
