@@ -31,7 +31,7 @@ declare namespace DGate {
 		urls: string[];
 		/** Namespace of the service. */
 		namespace: string;
-		/** Number of retries. Connection errors try each URL at most once; other errors are retried for GET, HEAD and OPTIONS, and for PUT and DELETE without a body. */
+		/** Number of retries. Connection errors try each URL at most once; other errors are retried only for GET, HEAD, OPTIONS, PUT and DELETE requests without a body. */
 		retries?: number;
 		/** Delay between attempts. In nanoseconds. */
 		retryTimeout?: number;
@@ -89,7 +89,7 @@ declare namespace DGate {
 		name: string;
 		/** Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace. */
 		hosts?: string[];
-		/** Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*. */
+		/** Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*. The pattern / matches only the root; /* matches every path. */
 		paths: string[];
 		/** HTTP methods, such as GET or PROPFIND, or * alone for any method. */
 		methods: string[];
@@ -99,7 +99,7 @@ declare namespace DGate {
 		public?: boolean;
 		/** Send the client's Host header upstream instead of the service's. */
 		preserveHost?: boolean;
-		/** Remove the matched part of the path before proxying. */
+		/** Send upstream only the part of the path that * matched. */
 		stripPath?: boolean;
 		/** Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}. */
 		rewrite?: string;
@@ -195,7 +195,7 @@ declare namespace DGate {
 
 	/** An API key that identifies a consumer to the key-auth policy. Only its hash is stored. */
 	interface Key {
-		/** Name of the key; not secret. Generated keys include it: dgate_<name>_… */
+		/** Name of the key, such as acme-prod: unique in the namespace, and not secret. Generated keys include it: dgate_<name>_… */
 		name: string;
 		/** Namespace of the key and its consumer. */
 		namespace: string;
@@ -242,7 +242,7 @@ declare namespace DGate {
 		};
 		/** Stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control, CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses. */
 		"cache": {
-			/** Lifetime of responses that have no explicit one. They are not served to requests with a cookie or Authorization. Default: such responses are not stored. */
+			/** Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a cookie or Authorization. Default: such responses are not stored. */
 			ttl?: string | number;
 			/** How long stale responses are served during revalidation, or if the upstream fails. Default: their stale-while-revalidate and stale-if-error directives. */
 			stale?: string | number;
@@ -297,8 +297,6 @@ declare namespace DGate {
 			key?: string;
 			/** Name of the DGate secret that holds the HMAC key: at least 32 bytes for HS256, 48 for HS384 and 64 for HS512. Only for resources. Changes to the secret apply immediately. */
 			secret?: string;
-			/** The HMAC key itself, such as `{env.JWT_SECRET}`. Only for sites. */
-			shared_secret?: string;
 			/** Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words must be granted. Dots select nested claims, as in `realm_access.roles`. */
 			claims?: Record<string, unknown>;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. */
@@ -324,8 +322,6 @@ declare namespace DGate {
 			tags?: string | string[];
 			/** Leave the key in the upstream request. Default: false. */
 			forward?: boolean;
-			/** Namespace of the keys, on a site. Routes use their own. Default: `default`. */
-			namespace?: string;
 		};
 		/** Counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages API, and compatible servers. The counts go to limits with `count: tokens`, the access log, metrics and tail. The route's rejections get the provider's error format. */
 		"llm": {
@@ -407,7 +403,7 @@ declare namespace DGate {
 			content?: Record<string, unknown>;
 			/** Let requests without a body pass as well. Default: false. */
 			optional_body?: boolean;
-			/** Schema of the query, an object. A parameter is a number or boolean if its schema has that type, and a list if that is the type, or if it is there several times. */
+			/** Schema of the query, an object. Values become numbers, booleans or lists as the schema says; a repeated parameter is a list. */
 			query?: unknown;
 			/** Schema of the headers, an object whose property names are case-insensitive. Their values have types as in the query. */
 			headers?: unknown;
