@@ -21,8 +21,8 @@ import (
 // removes dead ones.
 type autopilot struct {
 	*membership
-	changing sync.Mutex    // held while the configuration is changed
-	wake     chan struct{} // wakes the loop in lead
+	changing sync.Mutex    // held while the raft configuration is changed
+	wake     chan struct{} // wakes the loop in autopilot.lead
 }
 
 // lead reconciles the cluster's members until ctx is done. It runs only on the leader.
@@ -70,13 +70,14 @@ func (a *autopilot) leadOnce(ctx context.Context) error {
 	if err := a.finishRecovery(ctx); err != nil {
 		return err
 	}
-	replaced, unnoted := a.upsert(ctx, a.nodeInfo()) // a failure here must not block the other steps
+	// Update the leader's own member record. A failure must not block the steps below.
+	replaced, upsertErr := a.upsert(ctx, a.nodeInfo())
 	if replaced != "" {
 		a.supersede(replaced)
 		return nil
 	}
-	// Read the records before the raft configuration. A server is added to the configuration first, so in this order a
-	// new server's record is never mistaken for a leftover.
+	// Read the member records before the raft configuration. A joining server is added to the configuration before its
+	// record is written. In the opposite order, we could see a record without its server and delete it as stale.
 	records, _, err := a.records()
 	if err != nil {
 		return err
@@ -93,14 +94,14 @@ func (a *autopilot) leadOnce(ctx context.Context) error {
 		return err
 	}
 	if len(servers) == 1 {
-		return unnoted
+		return upsertErr
 	}
-	return errors.Join(unnoted, a.promote(ctx, a.look(ctx, servers, records)))
+	return errors.Join(upsertErr, a.promote(ctx, a.look(ctx, servers, records)))
 }
 
-// callCounts is how long a pulse (a member's periodic status report) counts as proof that its sender can reach this
-// leader. Members at feature level 1 send a pulse only every 30 s.
-const callCounts = 2 * time.Minute
+// pulseValidity is how long this leader assumes that a member can reach it after the member's last pulse (periodic
+// status report). It must allow for members at feature level 1, which send a pulse only every 30 s.
+const pulseValidity = 2 * time.Minute
 
 // look collects the health of each server from its pulses (periodic status reports). A server is queried directly if it
 // sends no pulses, does not follow this leader, or is eligible for promotion.
@@ -122,7 +123,7 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 		a.contacts.answer(string(server.ID), infos[i], errs[i])
 		problems[string(server.ID)] = errs[i]
 	}
-	a.tellSilent(servers, problems)
+	a.logReachability(servers, problems)
 	now := time.Now()
 	candidates := make([]candidate, len(servers))
 	for i, server := range servers {
@@ -131,12 +132,13 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 		c := candidate{
 			id: id, voter: server.Suffrage == raft.Voter, edge: records[id].Role == Edge, level: known.said.Level, reach: notAsked,
 			storage: known.said.Storage, apart: apart(problems[id], known.calledFrom(), a.whereIs(server)),
-			dialled: now.Sub(known.called) < callCounts,
+			dialled: now.Sub(known.called) < pulseValidity,
 		}
 		if !known.follows.IsZero() {
 			c.contact = max(now.Sub(known.follows), 1)
 		}
-		if _, fresh := problems[id]; fresh { // only for servers queried just now: an older report would overstate the lag
+		// Compute the lag only for servers that were queried just now. An older report would overstate it.
+		if _, fresh := problems[id]; fresh {
 			c.lag = last - min(last, known.said.Last)
 			c.behind = applied - min(applied, known.said.Applied)
 		}
@@ -161,7 +163,7 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	target, level := a.voterTarget(), a.usedLevel()
 	voters, servers := countVoters(candidates), a.servers()
 	for i, c := range candidates {
-		if voters < target && !c.voter && !c.edge && c.problemBut(level, a.timing.steady) == "" {
+		if voters < target && !c.voter && !c.edge && c.healthProblem(level, a.timing.steady) == "" {
 			candidates[i].reach = a.reached(ctx, servers, c.id, candidates)
 		}
 	}
@@ -179,7 +181,7 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	asked, _ := findServer(servers, next)
 	r := a.raftNow()
 	if !ok || r == nil || server != asked || server.Suffrage == raft.Voter {
-		return nil // the server's configuration changed after the voters checked it
+		return nil // the server was changed or removed during the reachability check
 	}
 	if err := r.AddVoter(server.ID, server.Address, 0, a.timing.change).Error(); err != nil {
 		return changeError("promote server "+next, err)

@@ -16,7 +16,8 @@ import (
 func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeInfo) (any, error) {
 	cluster := a.db.ClusterID()
 	switch {
-	case !a.leads() || cluster != a.boundTo(): // a recovery must assign the new cluster ID first
+	// After a recovery, the two cluster IDs differ until the new ID is committed. Joins must wait for that.
+	case !a.leads() || cluster != a.boundTo():
 		return nil, notLeader()
 	case from.ServerID != in.ID:
 		return nil, resource.Errorf(resource.Unauthorized, "server %s sent a request on behalf of server %s", from.ServerID, in.ID)
@@ -46,15 +47,17 @@ func checkAdvertised(address string) error {
 	return nil
 }
 
-// admit adds a server to the configuration unless it is already there. A member with the same address is removed if the
-// new server responds at that address: the member lost its data and came back with a new ID. If there is no response
-// the join is rejected, because the member may only be restarting.
+// admit adds a server to the raft configuration unless it is already there.
+//
+// If an existing member has the same address, admit checks which server responds there. If the new server responds, the
+// member has lost its data and returned with a new ID, so the old ID is removed. If there is no response, the join is
+// rejected, because the member may only be restarting.
 func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	servers := a.servers()
 	if _, ok := findServer(servers, joiner.ID); ok {
-		return nil // upsert updates its address
+		return nil // already a member; upsert handles address changes
 	}
 	for _, other := range servers {
 		if a.whereIs(other) != joiner.Address && string(other.Address) != joiner.Address {
@@ -91,7 +94,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	return nil
 }
 
-// expel removes a server from the configuration and deletes its record. The caller holds changing.
+// expel removes a server from the configuration and deletes its record. The caller holds a.changing.
 func (a *autopilot) expel(ctx context.Context, id string) error {
 	r := a.raftNow()
 	if r == nil {
@@ -114,7 +117,7 @@ func (a *autopilot) forget(ctx context.Context, id string) error {
 	defer cancel()
 	_, err = a.propose(ctx, state.Command{Ops: []state.Op{state.Delete(memberKey(id), state.Condition{Mode: state.AtVersion, Version: versions[id]})}})
 	if resource.CodeOf(err) == resource.PreconditionFailed {
-		return nil // lost a race between a removal and the leader loop; the loop retries
+		return nil // the record changed concurrently; the next reconciliation pass retries
 	}
 	return err
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// upsert updates a server's member record and address. It runs only on the leader. If the process that sent g may no
-// longer use its server ID, replaced gives the reason.
+// upsert updates a server's member record and address from its status report g. It runs only on the leader. If the
+// sender must stop using its server ID, for example because its data directory is a stale copy, upsert returns the
+// reason.
 func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, err error) {
 	records, _, err := a.records()
 	if err != nil {
@@ -31,7 +32,8 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	if err := context.Cause(ctx); err != nil {
-		return "", err // the sender may have exited, and its successor may be recorded already
+		// The sender may have restarted while we waited for the lock. Do not overwrite the record of its new process.
+		return "", err
 	}
 	records, versions, err := a.records()
 	if err != nil {
@@ -72,8 +74,8 @@ func recordOf(g nodeInfo, before memberRecord) memberRecord {
 	return next
 }
 
-// copied returns the error message for a process that has lost its server ID to another process, which runs on a copy
-// of the data directory.
+// copied returns the error message for a process whose server ID was taken over. That happens when a second process
+// starts on a copy of the data directory.
 func copied(id string) string {
 	return "another process with a copy of this data directory is server " + id + " now: delete the data directory of this one"
 }
@@ -94,9 +96,9 @@ func (a *autopilot) saveRecord(ctx context.Context, id string, r memberRecord, c
 	return err
 }
 
-// moveServer updates a server's address in the configuration. If another member is still listed at that address and has
-// reported a new one, both are moved: servers can swap addresses, and the configuration must never hold duplicates. The
-// caller holds changing.
+// moveServer updates a server's address in the raft configuration. The configuration must never list an address twice,
+// but servers can swap addresses. So if another member is still listed at the address, that member is moved too, to the
+// address that it last reported. The caller holds a.changing.
 func (a *autopilot) moveServer(id, address string) error {
 	servers := a.servers()
 	server, ok := findServer(servers, id)

@@ -17,7 +17,8 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	if !a.leads() {
 		return nil, notLeader()
 	}
-	a.changing.Lock() // held throughout, because two individually safe removals can together lose quorum
+	// Hold the lock for the whole removal. Two removals that are each safe can together lose quorum.
+	a.changing.Lock()
 	defer a.changing.Unlock()
 	servers := a.servers()
 	server, err := a.findMember(servers, in.ID)
@@ -31,7 +32,7 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 		if err := a.handOver(""); err != nil {
 			return nil, err
 		}
-		return nil, notLeader() // the next leader removes us
+		return nil, notLeader() // the caller retries with the new leader, which removes this server
 	}
 	if err := a.expel(ctx, string(server.ID)); err != nil {
 		return nil, err

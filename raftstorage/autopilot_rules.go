@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Promotion rules. An unreachable voter raises the quorum without contributing to it: a one-node cluster that promoted
-// one could never write again, not even to remove it. So servers join as non-voters and are promoted once they are
-// healthy.
+// Conditions for promotion. Servers join as non-voters and are promoted only once they are healthy, because an
+// unreachable voter raises the quorum without contributing to it. A one-node cluster that promoted such a server could
+// never commit again, not even to remove that server.
 const (
 	steadyContact = 2 * time.Second // required uninterrupted contact with the leader
 	maxLag        = 250             // limit on lag, in log entries
@@ -39,11 +39,11 @@ const notAsked = "the voters have not tried to reach it yet"
 
 // problem says why a non-voter is not promoted, or "".
 func (c candidate) problem(level int, steady time.Duration) string {
-	return cmp.Or(c.problemBut(level, steady), c.reach)
+	return cmp.Or(c.healthProblem(level, steady), c.reach)
 }
 
-// problemBut is like problem but skips the reachability check.
-func (c candidate) problemBut(level int, steady time.Duration) string {
+// healthProblem is like problem but skips the reachability check.
+func (c candidate) healthProblem(level int, steady time.Duration) string {
 	switch {
 	case c.apart != "":
 		return c.apart

@@ -11,8 +11,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// Raft needs only the connections that the leader opens. Followers forward writes over connections that they open
-// themselves, so a leader whose port is blocked would keep leading while all their writes fail.
+// A leader whose port is blocked keeps leading, because raft needs only the leader's outbound connections. But
+// followers must dial the leader to forward writes, so all their writes fail. This file detects that case and transfers
+// leadership.
 
 // missedPulses is how many periodic status reports must be missed before a connection counts as broken.
 const missedPulses = 3

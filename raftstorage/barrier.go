@@ -94,8 +94,8 @@ func (m *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	return index, m.s.db.Wait(ctx, index)
 }
 
-// visible returns the last entry up to index that reaches the FSM. Raft's internal entries do not, so a wait for one
-// would never end.
+// visible returns the index of the last entry, at or before index, that raft passes to the FSM. Raft's internal entries
+// are never passed on, so waiting for one to be applied could block forever.
 func (m *raftNode) visible(index uint64) (uint64, error) {
 	for ; index > m.s.db.Applied(); index-- {
 		var entry raft.Log
@@ -122,7 +122,7 @@ func (m *raftNode) barrier(ctx context.Context) error {
 	// Raft's timeout covers only enqueuing the barrier. We must bound the wait for the result, which can hang on a
 	// failing disk.
 	var future raft.Future
-	if !m.asks(func() { future = m.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
+	if !m.unlessStopping(func() { future = m.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
 		return raft.ErrNotLeader
 	}
 	go func() { applied <- future.Error() }()

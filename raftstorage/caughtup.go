@@ -42,9 +42,10 @@ func (n *Node) CaughtUp(ctx context.Context) (index uint64, err error) {
 	return s.completed.Load(), nil
 }
 
-// findPartial decides, before raft starts, whether the state has yet to catch up before it may be served.
+// findPartial sets s.partial if the state must catch up with the cluster before it is served. It runs before raft
+// starts.
 func (s *store) findPartial(c *Cluster) error {
-	if s.db.ClusterID() == "" && !c.mayBegin() {
+	if s.db.ClusterID() == "" && !c.bootstrapsAlone() {
 		return s.markPartial()
 	}
 	s.partial.Store(s.has(partialFile) || s.has(rebuildingFile))

@@ -103,8 +103,8 @@ func (c *Cluster) check() error {
 	return nil
 }
 
-// mayBegin reports whether a new node bootstraps a cluster on its own.
-func (c *Cluster) mayBegin() bool {
+// bootstrapsAlone reports whether a new node bootstraps a cluster on its own.
+func (c *Cluster) bootstrapsAlone() bool {
 	return c == nil || len(c.Join) == 0 && c.Expect <= 1 && !c.Edge
 }
 
@@ -152,7 +152,8 @@ type Member struct {
 	// Storage is "ok" or the member's storage error.
 	Storage string
 	// Apart explains why the member is unreachable although it is running, or is "". Either the member and this node
-	// reject each other's credentials, or the member can dial out but cannot be dialed. Such a member is not lost.
+	// reject each other's credentials, or the member can dial out but cannot be dialed. Such a member needs a
+	// configuration fix, and should not be removed.
 	Apart string
 	// Problem explains why the member is unreachable, has not been promoted, or was superseded. Otherwise it is "".
 	Problem string

@@ -83,7 +83,7 @@ func (s *store) open(c *Cluster, old *Cluster, was place) (p place, err error) {
 	return p, nil
 }
 
-// leave closes p's port unless next shares it.
+// leave closes p's port, unless the next configuration reuses it.
 func (p place) leave(next place) error {
 	if p.port == nil || p.port == next.port {
 		return nil
@@ -108,10 +108,10 @@ func (s *store) configure(c *Cluster) error {
 	return err
 }
 
-// change applies c. The caller holds configuring.
+// change applies c. The caller holds s.configuring.
 func (s *store) change(c *Cluster) error {
 	if s.membership.isReplaced() {
-		s.cluster.Store(c) // raft is stopped for good
+		s.cluster.Store(c) // raft is permanently stopped
 		return nil
 	}
 	old, was := s.cluster.Load(), s.place
@@ -194,7 +194,7 @@ func (s *store) start(c *Cluster, p place) error {
 			return err
 		}
 	}
-	if err := s.bringUp(); err != nil {
+	if err := s.restoreNewestSnapshot(); err != nil {
 		return err
 	}
 	m, err := s.startMember(c, p)
@@ -224,9 +224,9 @@ func (s *store) startNetwork(c *Cluster) error {
 	return nil
 }
 
-// restart stops raft, calls the function between, and starts raft again even if that function fails. The files stay
-// open, so the function can access the log through [store.retrying].
-func (s *store) restart(between func() error) error {
+// restart stops raft, calls whileStopped, and starts raft again even if that call fails. The files stay open, so
+// whileStopped can access the log through [store.retrying].
+func (s *store) restart(whileStopped func() error) error {
 	if !s.lockConfiguring() {
 		return closedError()
 	}
@@ -235,7 +235,7 @@ func (s *store) restart(between func() error) error {
 		s.revive(err)
 		return err
 	}
-	err := between()
+	err := whileStopped()
 	if failed := s.start(s.cluster.Load(), s.place); failed != nil {
 		err = errors.Join(err, failed)
 		s.revive(failed)

@@ -4,8 +4,9 @@ import (
 	"maps"
 )
 
-// confirmed holds the last applied index that each process of one server has reported, keyed by the process's nonce. If
-// a later process has a log that ends before such an index, it is running on a stale copy of the data directory.
+// confirmed detects a server that was restarted on a stale copy of its data directory. It maps each process of the
+// server, identified by its nonce, to the last applied index that the process reported. The copy is stale if its log
+// ends before an index that an earlier process had applied.
 type confirmed map[string]uint64
 
 // with returns c updated with a process's applied index. Nodes of the first release send no nonce, so their reports
@@ -30,8 +31,9 @@ func (c confirmed) with(nonce string, applied uint64) confirmed {
 	return c
 }
 
-// before returns the highest index applied by any process other than nonce. The process's own index is ignored: it can
-// advance while a status report is in flight, which would make the reported log look stale.
+// before returns the highest applied index of the server's other processes. The process with the given nonce is
+// ignored, because its index can advance while its status report is in flight. The log in that report would then look
+// stale.
 func (c confirmed) before(nonce string) (last uint64) {
 	for other, index := range c {
 		if other != nonce {

@@ -26,7 +26,7 @@ type contact struct {
 
 	echoed     time.Time // when the server last responded to this node's pulse
 	failure    string    // why this node's recent pulses to the server failed, or ""
-	failedTerm uint64    // raft term of the failure if the server was the leader, otherwise 0
+	failedTerm uint64    // raft term in which pulses to the server failed, or 0 if it was not the leader
 
 	refusal string // why the server and this node reject each other's credentials
 	cluster string // the server's cluster ID, if it differs from ours

@@ -47,9 +47,9 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 	return nil
 }
 
-// checkClusterID verifies that the cluster-id file matches the state's cluster ID, and writes the file if needed.
-// Because a recovery changes the ID, a mismatch is accepted in two cases: the file holds the ID that secrets were
-// encrypted with, or the recovery is still pending.
+// checkClusterID verifies that the cluster-id file matches the state's cluster ID, and writes the file if needed. A
+// recovery changes the ID, so the file may be outdated. A mismatch is therefore accepted if the recovery is still
+// pending, or if the file holds the original ID ([state.DB.SealID]).
 func (d *data) checkClusterID() error {
 	id := d.db.ClusterID()
 	if d.files == nil || id == "" {
@@ -74,7 +74,8 @@ func (d *data) checkClusterID() error {
 func (d *data) followClusterID() {
 	id := d.db.ClusterID()
 	if kept := d.keptID.Load(); id == "" || kept == nil || *kept == id {
-		return // kept is nil until checkClusterID has run
+		// There is no new ID to write, or checkClusterID has not verified the file yet.
+		return
 	}
 	if err := d.keepClusterID(); err != nil {
 		d.log().Error("failed to write the copy of the cluster ID; retrying at the next start", zap.Error(err))

@@ -75,7 +75,7 @@ func (d *data) closeFiles() (err error) {
 // and otherwise the error to report.
 func (d *data) maySetAside(c *Cluster, err error) error {
 	var damage *disk.DamageError
-	if !errors.As(err, &damage) || c == nil || len(c.Join) == 0 || passing(err) {
+	if !errors.As(err, &damage) || c == nil || len(c.Join) == 0 || isEnvironmentError(err) {
 		return err
 	}
 	id, read := os.ReadFile(d.cfg.path(clusterIDFile))
@@ -89,8 +89,8 @@ func (d *data) maySetAside(c *Cluster, err error) error {
 	return nil
 }
 
-// passing reports whether err comes from the environment rather than from damaged files.
-func passing(err error) bool {
+// isEnvironmentError reports whether err comes from the environment rather than from damaged files.
+func isEnvironmentError(err error) bool {
 	return state.NoSpace(err) || errors.Is(err, os.ErrPermission) ||
 		errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
@@ -109,9 +109,11 @@ func othersKnown(cfg Config) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return name != strings.TrimSpace(string(self)) })
 }
 
-// setAside moves a server's files into a new directory. The order is crash-safe: the old ID is never left with an empty
-// log, because such a server would have forgotten its votes and acknowledged entries. The new server is bound to the
-// old cluster, so that it rejoins it and forms no other. Encryption keys are not moved.
+// setAside moves a server's files, except for encryption keys, into a new directory. The node then starts with a new
+// server ID. It keeps the cluster ID, so that it rejoins that cluster instead of forming another.
+//
+// The steps are ordered so that a crash never leaves the old server ID with an empty log. Such a server would have
+// forgotten its votes and the entries that it acknowledged.
 func setAside(cfg Config, now time.Time) (dir string, err error) {
 	id, err := os.ReadFile(cfg.path(clusterIDFile))
 	if err != nil {

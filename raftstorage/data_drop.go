@@ -22,10 +22,10 @@ func (d *data) dropCluster(joining string) error {
 		return err
 	}
 	if err := d.emptyState(); err != nil {
-		// The log is still complete, so the server keeps its cluster.
+		// The log is still complete, so cancel the drop and stay in the current cluster.
 		return errors.Join(err, d.pledge.Change(func(v *form.Promises) error { v.Dropping, v.Joining = false, ""; return nil }))
 	}
-	return d.finishDrop() // on failure, start retries it before raft runs
+	return d.finishDrop() // if this fails, it is retried before raft next starts
 }
 
 // emptyState replaces the state with an empty one.

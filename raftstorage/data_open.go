@@ -60,10 +60,10 @@ func (d *data) openFiles(c *Cluster) (err error) {
 			return err
 		}
 	}
-	if err := d.bringUp(); err != nil {
+	if err := d.restoreNewestSnapshot(); err != nil {
 		return err
 	}
-	if err := d.checkTogether(); err != nil {
+	if err := d.checkConsistency(); err != nil {
 		return err
 	}
 	return d.replay()
@@ -149,10 +149,10 @@ func (d *data) begin(c *Cluster, fresh bool) error {
 	switch {
 	case !fresh:
 		return atomicfile.Remove(path)
-	case c.mayBegin() && d.pledge.Promises().Cluster() == "":
+	case c.bootstrapsAlone() && d.pledge.Promises().Cluster() == "":
 		address := string(localAddress)
 		if c != nil && c.Advertise != "" {
-			address = c.Advertise // provisional; see correctAddress
+			address = c.Advertise // raftNode.correctAddress updates this later if needed
 		}
 		_, err := d.bootstrap(address)
 		return errors.Join(err, atomicfile.Remove(path))
@@ -163,8 +163,8 @@ func (d *data) begin(c *Cluster, fresh bool) error {
 	return nil
 }
 
-// bringUp restores the newest valid snapshot, if the state is behind it.
-func (d *data) bringUp() error {
+// restoreNewestSnapshot restores the newest valid snapshot, if the state is behind it.
+func (d *data) restoreNewestSnapshot() error {
 	list, err := d.snaps.List()
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
@@ -220,9 +220,9 @@ func (d *data) logEnds() (first, last uint64, err error) {
 	return first, last, nil
 }
 
-// checkTogether verifies, before raft starts, that the log, state and snapshot are consistent and that no log entry is
-// corrupt.
-func (d *data) checkTogether() error {
+// checkConsistency verifies, before raft starts, that the log, state and snapshot are consistent and that no log entry
+// is corrupt.
+func (d *data) checkConsistency() error {
 	first, last, err := d.logEnds()
 	if err != nil {
 		return err

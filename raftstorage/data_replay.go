@@ -22,7 +22,9 @@ func (m *raftNode) recordCommit(index uint64) error {
 	if recorded, _ := m.s.commit.Get(); index <= recorded {
 		return nil
 	}
-	if m.s.raftNode.Load() == m { // m.raft may be unset until m is stored in raftNode
+	// Raft can call this during startup, before m.raft is set. The field is safe to read once the store has published
+	// m.
+	if m.s.raftNode.Load() == m {
 		if m.s.soleVoter(raft.Configuration{Servers: m.servers()}) {
 			return nil
 		}
@@ -31,7 +33,8 @@ func (m *raftNode) recordCommit(index uint64) error {
 	return m.s.commit.Advance(index)
 }
 
-// markRebuilding records that the state is older than what was served, in case the rebuild is interrupted.
+// markRebuilding writes a marker file before the state is rebuilt. If the rebuild is interrupted, the marker tells the
+// next start that the state is outdated.
 func (d *data) markRebuilding() error {
 	if err := atomicfile.Write(d.cfg.path(rebuildingFile), nil, true); err != nil {
 		return fmt.Errorf("data directory: %w", err)
@@ -39,8 +42,9 @@ func (d *data) markRebuilding() error {
 	return nil
 }
 
-// replay applies the committed entries that the state lacks, before raft starts. If a rebuilt state may still be older
-// than what was served, a marker file remains, and nothing is served until the node has caught up with a leader.
+// replay applies the committed entries that the state lacks, before raft starts. A rebuilt state may still be missing
+// changes that this node served earlier. In that case a marker file remains, and nothing is served until the node has
+// caught up with a leader.
 func (d *data) replay() error {
 	_, last, err := d.logEnds()
 	if err != nil {
@@ -66,7 +70,7 @@ func (d *data) replay() error {
 	committed = max(committed, recorded)
 	if err := d.applyLog(committed); err != nil {
 		d.log().Error("failed to apply the committed log entries", zap.Error(err))
-		return nil // raft delivers the entries again
+		return nil // not fatal: raft delivers the entries again once it runs
 	}
 	d.behind = d.behind && recorded < last
 	// Earlier releases did not write the commit index, so record at least the applied index.

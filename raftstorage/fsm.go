@@ -76,7 +76,8 @@ func entryOf(l *raft.Log) state.Entry {
 // the next start would find a snapshot without a log.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.m.ctx.Err() != nil {
-		return nil, ErrClosed // raft's index includes entries that were dropped during shutdown
+		// Entries are not applied during shutdown, but raft would still count them as part of the snapshot.
+		return nil, ErrClosed
 	}
 	if err := f.m.s.storageFailure(); err != nil {
 		return nil, err
@@ -90,7 +91,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. Raft calls it when a leader sends a snapshot.
 func (f *fsm) Restore(r io.ReadCloser) error {
-	f.m.s.applying.RLock() // a resync with an older state may be in progress
+	// Wait for a running resync, which could otherwise overwrite this snapshot with an older state.
+	f.m.s.applying.RLock()
 	defer f.m.s.applying.RUnlock()
 	err := errors.Join(f.m.s.db.Restore(r), r.Close())
 	if err == nil {

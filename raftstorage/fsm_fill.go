@@ -13,9 +13,9 @@ import (
 // fillBatch is the batch size for applying skipped entries.
 const fillBatch = 64
 
-// fill applies any commands that raft skipped between the applied index and the given index. These commands are
-// committed, because a later entry is. Gaps are normal, since raft does not deliver its internal entries, but a skipped
-// command would make this node diverge permanently.
+// fill applies any commands that raft skipped between the applied index and the given index. A gap usually holds only
+// raft's internal entries, but a skipped command would make this node diverge permanently. The commands are known to be
+// committed, because raft has delivered a later entry.
 func (f *fsm) fill(before uint64) error {
 	db := f.m.s.db
 	if db.Halted() != nil {

@@ -10,8 +10,8 @@ import (
 // clusterConfig returns the current configuration, or nil on a standalone node.
 func (s *store) clusterConfig() *Cluster { return s.cluster.Load() }
 
-// later runs job in a goroutine that close waits for. It is for jobs that restart raft and so cannot run in a
-// raftNode's goroutines.
+// later runs job in a goroutine that [store.close] waits for. Use it for jobs that restart raft. They cannot run in a
+// raftNode's goroutines, because a restart waits for those to exit.
 func (s *store) later(job func()) { s.wg.Go(job) }
 
 // retire permanently stops raft and closes the cluster port. The node keeps serving its last state.
@@ -22,7 +22,7 @@ func (s *store) retire() {
 	defer s.configuring.Unlock()
 	if m := s.raftNode.Load(); m != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), transferTime)
-		_ = m.stepDown(ctx) // on failure the others elect a leader
+		_ = m.stepDown(ctx) // on failure, the other members elect a leader
 		cancel()
 		if err := m.end(); err != nil {
 			s.log().Error("failed to stop raft: " + err.Error())
@@ -62,8 +62,8 @@ func (s *store) callLeader(ctx context.Context, method string, in, out any) erro
 // running returns the current raftNode, which may be stopped, or nil before the first start.
 func (s *store) running() *raftNode { return s.raftNode.Load() }
 
-// standsStill says why raft does not run, or "".
-func (s *store) standsStill() string {
+// stoppedReason says why raft does not run, or "".
+func (s *store) stoppedReason() string {
 	if why := s.standstill.Load(); why != nil {
 		return *why
 	}

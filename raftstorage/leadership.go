@@ -107,13 +107,13 @@ func (l *leadership) whileLeading(ctx context.Context, of leader) (context.Conte
 	return ctx, func() { cancel(nil) }
 }
 
-// other waits until the current leader differs from the given one, atMost has passed, or ctx is done.
-func (l *leadership) other(ctx context.Context, than leader, atMost time.Duration) {
+// other waits for a leader other than the given one. It gives up after the timeout, or when ctx is done.
+func (l *leadership) other(ctx context.Context, than leader, timeout time.Duration) {
 	now, changed := l.get()
 	if now != than {
 		return
 	}
-	timer := time.NewTimer(atMost)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case <-changed:

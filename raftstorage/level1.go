@@ -30,13 +30,14 @@ func (s *store) serveCompare(_ context.Context, _ peer.Identity, theirs comparis
 	return verdict{diverged, !compared}, nil
 }
 
-// levelBeats is the feature level from which lock sessions are renewed by rewriting their records. Level 1 members send
-// keepalive RPCs instead, and a level 1 leader expires sessions without them. While the cluster has such a member,
-// nodes renew in both ways, and do not expire sessions whose record has no Beat counter.
+// levelBeats is the first feature level at which a node renews its lock session by rewriting the session record. Level
+// 1 uses keepalive RPCs instead, and a level 1 leader expires sessions that send none. While the cluster has a level 1
+// member, newer nodes therefore renew in both ways. They also do not expire that member's sessions, which they
+// recognize by the missing Beat counter.
 const levelBeats = 2
 
 // Calls reports whether any member still renews its session with keepalive RPCs.
-func (g storeLocks) Calls() bool { return !g.s.membership.understood(levelBeats) }
+func (g storeLocks) Calls() bool { return !g.s.membership.allSupport(levelBeats) }
 
 // KeepAlive renews a lock session with a keepalive RPC to the leader.
 func (g storeLocks) KeepAlive(ctx context.Context, session string) error {

@@ -28,8 +28,8 @@ func newLogger(to func() *zap.Logger) hclog.Logger {
 	return &logger{Logger: hclog.NewNullLogger(), to: to, name: "raft", quiet: &silence{}}
 }
 
-// routine lists raft warnings and errors that accompany every start, election and node outage. tellLeaders and
-// tellSilent log what operators need to know about those events.
+// routine lists raft warnings and errors that accompany every start, election and node outage. logLeaderChanges and
+// logReachability log what operators need to know about those events.
 var routine = []string{
 	"no known peers, aborting election",
 	"heartbeat timeout reached, not part of a stable configuration or a non-voter, not triggering a leader election",
@@ -66,7 +66,8 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	}
 	at := zapcore.WarnLevel
 	switch {
-	case slices.Contains(routine, msg), msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound): // a snapshot is sent instead
+	// A missing log entry is routine too: it was compacted, and raft sends a snapshot instead.
+	case slices.Contains(routine, msg), msg == "failed to get log" && errors.Is(errorIn(args), raft.ErrLogNotFound):
 		at = zapcore.DebugLevel
 	case level >= hclog.Error:
 		at = zapcore.ErrorLevel

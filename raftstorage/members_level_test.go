@@ -26,7 +26,7 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	c := alone(t)
 	c.grow(3, 3, newer)
 	s := mustStore(t, c.nodes[1])
-	if err := s.membership.requireLevel(next); s.membership.understood(next) || s.membership.usedLevel() != state.FeatureLevel || resource.CodeOf(err) != resource.Conflict {
+	if err := s.membership.requireLevel(next); s.membership.allSupport(next) || s.membership.usedLevel() != state.FeatureLevel || resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("with an older member the cluster uses level %d; %v", s.membership.usedLevel(), err)
 	} else if want := "yet: upgrade " + c.cfgs[0].Cluster.NodeName + ", which"; !strings.Contains(err.Error(), want) {
 		t.Errorf("error %q, want %q", err, want)

@@ -52,7 +52,7 @@ type host interface {
 	log() *zap.Logger
 	clusterConfig() *Cluster
 	running() *raftNode    // may be stopped; nil before the first start
-	standsStill() string   // why raft does not run, or ""
+	stoppedReason() string // why raft does not run, or ""
 	storageFailure() error // the current storage error, or nil
 	yieldLocks(context.Context)
 
@@ -61,7 +61,7 @@ type host interface {
 	callLeader(ctx context.Context, method string, in, out any) error
 
 	later(job func())                   // runs a job that restarts raft, outside raft's goroutines
-	restart(between func() error) error // calls between while raft is stopped
+	restart(between func() error) error // stops raft, calls the function, and starts raft again
 	bootstrapAs(servers []raft.Server) error
 	dropCluster(joining string) error
 	finishRecovery(context.Context) error
@@ -95,7 +95,7 @@ type membership struct {
 	removed   bool
 	confirmed bool   // a leader has confirmed membership since this process started
 	replaced  string // why this process was superseded, or ""
-	doubted   bool   // the last pulse response said that this process was superseded; see heard
+	doubted   bool   // the leader has reported this process as superseded once; a second report confirms it
 	told      string // the problem that the leader reports for this server
 }
 
@@ -129,9 +129,11 @@ func (ms *membership) methods() map[string]method {
 	return all
 }
 
-// forAll reports whether servers of other clusters may call the named method. These methods let a caller discover that
-// it is in a different cluster.
-func forAll(name string) bool { return name == "hello" || name == methodPulse || name == "join" }
+// allowsOtherClusters reports whether servers of other clusters may call the named method. These methods let a caller
+// discover that it is in a different cluster.
+func allowsOtherClusters(name string) bool {
+	return name == "hello" || name == methodPulse || name == "join"
+}
 
 // raftNow returns the current raft instance, which may be stopped, or nil before the first start.
 func (ms *membership) raftNow() *raft.Raft {

@@ -6,10 +6,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// metForeign handles a server from the join list that is in another cluster. If this server has no user data, it
-// discards its own cluster and joins that one. If neither server has data, the server with the higher cluster ID joins
-// the other.
-func (ms *membership) metForeign(g nodeInfo) {
+// handleOtherCluster handles a server from the join list that is in another cluster. If this server has no user data,
+// it discards its own cluster and joins that one. If neither server has data, the server with the higher cluster ID
+// joins the other.
+func (ms *membership) handleOtherCluster(g nodeInfo) {
 	c, servers := ms.clusterConfig(), ms.servers()
 	if c == nil || len(c.Join) == 0 || len(servers) != 1 || !g.Member || g.Cluster == "" || ms.db.ClusterID() == "" {
 		return

@@ -36,8 +36,8 @@ func (h formHost) Call(ctx context.Context, address, method string, in, out any)
 	return h.ms.call(ctx, address, method, in, out)
 }
 
-// Begin implements [form.Host]. It restarts raft in the background, because the restart waits for the calling
-// goroutine. After a failure the next round retries.
+// Begin implements [form.Host]. It restarts raft in the background, because a restart waits for the calling goroutine
+// to exit and would deadlock. After a failure, the next bootstrap round retries.
 func (h formHost) Begin(p form.Proposal) error {
 	ms := h.ms
 	var servers []raft.Server

@@ -96,7 +96,7 @@ func (ms *membership) ask(ctx context.Context, address string) (nodeInfo, error)
 	}
 	err := ms.call(ctx, address, "hello", nil, &g)
 	if err == nil {
-		ms.noteTold(g)
+		ms.noteReportedProblem(g)
 		ms.contacts.edit(g.ID, func(c *contact) { c.level = g.Level })
 	}
 	return g, err

@@ -17,9 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// belong maintains this server's membership until ctx is done: it retries joining until it is in a cluster, and then
-// sends periodic status reports (pulses).
-func (ms *membership) belong(ctx context.Context) {
+// maintainMembership maintains this server's membership until ctx is done: it retries joining until it is in a cluster,
+// and then sends periodic status reports (pulses).
+func (ms *membership) maintainMembership(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	pause := ms.timing.joinFirst
@@ -30,7 +30,7 @@ func (ms *membership) belong(ctx context.Context) {
 			return
 		case <-ms.joinNow:
 			pause = ms.timing.joinFirst
-		case <-changed: // a new leader does not know yet that we can reach it
+		case <-changed: // report to a new leader at once, so that it knows that this server can reach it
 		case <-timer.C:
 		}
 		var next time.Duration
@@ -97,12 +97,12 @@ func (ms *membership) seek(ctx context.Context) string {
 		}
 		switch {
 		case errs[i] != nil:
-			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], unaddressed(errs[i])))
+			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], withoutAddress(errs[i])))
 		case g.ID == string(ms.id()):
 		case addresses[i] == own:
 			problems = append(problems, fmt.Sprintf("%s: this node advertises that address, but server %s responds there: set advertise", own, g.ID))
 		case g.Member && g.Cluster != "":
-			if err := ms.askIn(ctx, g); err == nil {
+			if err := ms.requestJoin(ctx, g); err == nil {
 				ms.log().Info("joining a cluster", zap.String("cluster", g.Cluster), zap.String("leader", g.Leader))
 				return "it was admitted and is waiting for initial data"
 			} else {
@@ -137,8 +137,8 @@ func (ms *membership) seek(ctx context.Context) string {
 	return strings.Join(problems, "; ")
 }
 
-// countListed estimates the number of servers in the join list, including this one. An unresponsive address counts only
-// if it is listed literally; one from DNS may be another address of a server that is already counted.
+// countListed estimates the number of servers in the join list, including this one. Unresponsive addresses that came
+// from a DNS lookup are skipped, because they may belong to a server that is already counted.
 func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeInfo, errs []error) int {
 	servers := map[string]bool{string(ms.id()): true}
 	for i, address := range addresses {
@@ -153,17 +153,17 @@ func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeIn
 	return len(servers)
 }
 
-// unaddressed strips the peer's address from err, for messages that already name it.
-func unaddressed(err error) error {
+// withoutAddress strips the peer's address from err, for messages that already name it.
+func withoutAddress(err error) error {
 	if gone, ok := errors.AsType[*peer.Error](err); ok {
 		return gone.Err
 	}
 	return err
 }
 
-// askIn sends a join request to the leader of g's cluster. Calling the leader directly proves that this server can
-// reach it.
-func (ms *membership) askIn(ctx context.Context, g nodeInfo) error {
+// requestJoin sends a join request to the leader of g's cluster. Calling the leader directly proves that this server
+// can reach it.
+func (ms *membership) requestJoin(ctx context.Context, g nodeInfo) error {
 	c := ms.clusterConfig()
 	if g.LeaderAddress == "" {
 		return errors.New("its cluster has no leader at the moment")
@@ -194,7 +194,7 @@ func (ms *membership) askIn(ctx context.Context, g nodeInfo) error {
 	in := ms.nodeInfo()
 	in.Cluster = g.Cluster
 	err := ms.call(ctx, g.LeaderAddress, "join", in, nil)
-	if err != nil && (undone(err) || isRefusal(err)) {
+	if err != nil && (hadNoEffect(err) || isRefusal(err)) {
 		ms.mu.Lock()
 		ms.target = ""
 		ms.mu.Unlock()

@@ -33,7 +33,7 @@ func (ms *membership) joinAt(ctx context.Context, entries []string) error {
 				return err
 			}
 		}
-		if err := ms.askIn(ctx, g); err != nil {
+		if err := ms.requestJoin(ctx, g); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", addresses[i], err))
 			continue
 		}

@@ -94,20 +94,20 @@ func (ms *membership) askLevel(ctx context.Context) int {
 // cluster, it rises as soon as all members have reported their levels.
 func (ms *membership) awaitLevel(ctx context.Context, level int) error {
 	err := ms.requireLevel(level)
-	if err == nil || !ms.rising(level) {
+	if err == nil || !ms.levelMayRise(level) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 	defer cancel()
 	_ = until(ctx, func() bool { // on timeout, err has the reason
 		err = ms.requireLevel(level)
-		return err == nil || !ms.rising(level)
+		return err == nil || !ms.levelMayRise(level)
 	})
 	return err
 }
 
-// rising reports whether the cluster may soon reach level: all members support it, or some have not reported yet.
-func (ms *membership) rising(level int) bool {
+// levelMayRise reports whether the cluster may soon reach level: all members support it, or some have not reported yet.
+func (ms *membership) levelMayRise(level int) bool {
 	records, _, err := ms.records()
 	if err != nil {
 		return false
@@ -116,9 +116,9 @@ func (ms *membership) rising(level int) bool {
 	return common == 0 || common >= level
 }
 
-// understood reports whether all members currently support level. The cluster's level alone is not enough, because it
-// stays raised when a member is downgraded.
-func (ms *membership) understood(level int) bool {
+// allSupport reports whether all members currently support the given feature level. Checking the cluster's level is not
+// enough, because that level is not lowered when a member is downgraded.
+func (ms *membership) allSupport(level int) bool {
 	records, _, err := ms.records()
 	return err == nil && ms.usedLevel() >= level && ms.commonLevel(ms.servers(), records) >= level
 }

@@ -9,7 +9,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// otherClusterError reports a member that is now in another cluster, because one side was recovered without the other.
+// otherClusterError reports that a member now has a different cluster ID. That happens after [Node.Recover] runs on
+// either the member or this node.
 type otherClusterError struct {
 	server, theirs, ours string
 }
@@ -42,11 +43,14 @@ func (ms *membership) noteCluster(g nodeInfo) {
 	}
 }
 
-// stranded explains why this node has no leader, if the cause needs an operator's action. Otherwise it returns "".
-func (ms *membership) stranded() string { return cmp.Or(ms.lonely(), ms.recovered(), ms.severed()) }
+// noLeaderReason explains why this node has no leader, if the cause needs an operator's action. Otherwise it returns
+// "".
+func (ms *membership) noLeaderReason() string {
+	return cmp.Or(ms.isolationReason(), ms.recovered(), ms.disconnectedReason())
+}
 
-// recovered lists the members known to have been recovered into another cluster without this node. It returns "" while
-// there is a leader, because then the other cluster is the minority.
+// recovered describes the members that have moved to a new cluster through [Node.Recover]. It returns "" while this
+// node knows a leader, because this cluster then still has a quorum without them.
 func (ms *membership) recovered() string {
 	if l, _ := ms.leading.get(); l.known() {
 		return ""

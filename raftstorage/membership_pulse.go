@@ -44,7 +44,7 @@ func (ms *membership) pulse(ctx context.Context) {
 	l, _ := ms.leading.get()
 	switch {
 	case l.self && len(ms.servers()) > 1:
-		return // the followers call us
+		return // the leader receives pulses and sends none
 	case l.known() && !l.self:
 		ms.tell(ctx, []string{string(ms.addresses.Of(l.id, raft.ServerAddress(l.address)))})
 		return
@@ -115,10 +115,10 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	}
 	ms.noteCluster(a.nodeInfo)
 	if a.Cluster != ms.db.ClusterID() {
-		ms.metForeign(a.nodeInfo)
+		ms.handleOtherCluster(a.nodeInfo)
 		return
 	}
-	ms.noteTold(a.nodeInfo)
+	ms.noteReportedProblem(a.nodeInfo)
 	now := time.Now()
 	for id, w := range a.Known {
 		ms.contacts.located(id, w.Address, now.Add(-time.Duration(w.Age)*time.Millisecond))
@@ -139,11 +139,12 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	ms.mu.Unlock()
 	switch c := ms.clusterConfig(); {
 	case a.Gone && !wasMember && c != nil && c.LeaveOnExit:
-		ms.comeBack(a.nodeInfo)
+		ms.rejoinAfterLeave(a.nodeInfo)
 	case a.Gone && !wasRemoved:
 		ms.log().Warn("this server was removed from its cluster; serving its last known state", zap.String("cluster", a.Cluster))
 	case first:
-		// Send another pulse to confirm. A leader that runs the first release sometimes sets ReplacedBy wrongly.
+		// Send another pulse to confirm the result. A leader that runs DGate's first release sometimes sets ReplacedBy
+		// wrongly.
 		wake(ms.joinNow)
 	case a.ReplacedBy != "":
 		ms.supersede(a.ReplacedBy)
@@ -152,11 +153,11 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	}
 }
 
-// comeBack rejoins the cluster that this server left at its last shutdown.
-func (ms *membership) comeBack(leader nodeInfo) {
+// rejoinAfterLeave rejoins the cluster that this server left at its last shutdown.
+func (ms *membership) rejoinAfterLeave(leader nodeInfo) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*ms.timing.change)
 	defer cancel()
-	if err := ms.askIn(ctx, leader); err != nil {
+	if err := ms.requestJoin(ctx, leader); err != nil {
 		ms.log().Warn("this server left its cluster on exit and has not been readmitted yet", zap.Error(err))
 		return
 	}
@@ -187,7 +188,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	}
 	answer := echo{nodeInfo: ms.nodeInfo()}
 	if theirs := r.Header.Get(headerCluster); theirs == "" || theirs != ms.db.ClusterID() {
-		return answer, nil // the response shows that the clusters differ
+		return answer, nil // the sender detects the mismatch from the cluster ID in the response
 	}
 	answer.Known = ms.contacts.whereabouts()
 	records, _, err := ms.records()
@@ -199,7 +200,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return answer, nil
 	}
 	if !ms.leads() {
-		if !ms.unmoved(records[g.ID], g) {
+		if !ms.ignoresReport(records[g.ID], g) {
 			ms.contacts.pulse(g)
 		}
 		return answer, nil

@@ -96,7 +96,7 @@ func (ms *membership) leave(ctx context.Context) error {
 	}
 	ms.yieldLocks(ctx)
 	ms.mu.Lock()
-	ms.confirmed = true // keeps membership.heard from rejoining the cluster
+	ms.confirmed = true // otherwise this node would rejoin when it learns of its removal
 	ms.mu.Unlock()
 	if err := ms.remove(ctx, string(ms.id()), false); err != nil && resource.CodeOf(err) != resource.NotFound {
 		return err

@@ -21,16 +21,16 @@ import (
 const callsFrom = "it calls from "
 
 // apart explains why a running server is unreachable, given the error from querying it. It returns "" if there is no
-// sign that the server is running. If the server has called this node since it stopped responding, from is the source
-// host of that call.
-func apart(err error, from, address string) string {
+// sign that the server is running. sourceHost is the host from which the unresponsive server still calls this node, or
+// "" if it does not.
+func apart(err error, sourceHost, address string) string {
 	if why := peer.Refusal(err); why != "" {
 		return why
 	}
-	if err == nil || from == "" {
+	if err == nil || sourceHost == "" {
 		return ""
 	}
-	return fmt.Sprintf(callsFrom+"%s, but cannot be reached at %s (%v): open the port there, or set advertise", from, address, unaddressed(err))
+	return fmt.Sprintf(callsFrom+"%s, but cannot be reached at %s (%v): open the port there, or set advertise", sourceHost, address, withoutAddress(err))
 }
 
 // recordSource wraps run to record the source host of calling members.
@@ -54,7 +54,7 @@ func (ms *membership) notePulse(address string, term uint64, err error) {
 				if err == nil {
 					c.echoed, c.failure = time.Now(), ""
 				} else if time.Since(c.echoed) > missedPulses*ms.timing.pulse {
-					c.failure, c.failedTerm = fmt.Sprintf("at %s (%v)", address, unaddressed(err)), term
+					c.failure, c.failedTerm = fmt.Sprintf("at %s (%v)", address, withoutAddress(err)), term
 				}
 			})
 		}
@@ -69,8 +69,8 @@ func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
 	return ""
 }
 
-// noteTold records the problem that the leader reports for this server.
-func (ms *membership) noteTold(g nodeInfo) {
+// noteReportedProblem records the problem that the leader reports for this server.
+func (ms *membership) noteReportedProblem(g nodeInfo) {
 	if g.ID != g.Leader {
 		return
 	}
@@ -79,8 +79,8 @@ func (ms *membership) noteTold(g nodeInfo) {
 	ms.told = g.Problems[string(ms.id())]
 }
 
-// severed explains why this node has no leader although peers are running, or returns "".
-func (ms *membership) severed() string {
+// disconnectedReason explains why this node has no leader although peers are running, or returns "".
+func (ms *membership) disconnectedReason() string {
 	if l, _ := ms.leading.get(); l.known() {
 		return ""
 	}
@@ -99,13 +99,13 @@ func (ms *membership) severed() string {
 	return strings.Join(found, "; ")
 }
 
-// lonely explains why this node takes no part in a cluster, or returns "".
-func (ms *membership) lonely() string {
+// isolationReason explains why this node takes no part in a cluster, or returns "".
+func (ms *membership) isolationReason() string {
 	if ms.running() == nil {
 		return ""
 	}
 	servers, c := ms.servers(), ms.clusterConfig()
-	if still := ms.standsStill(); still != "" {
+	if still := ms.stoppedReason(); still != "" {
 		return still
 	}
 	switch why := ms.joining.Load(); {
@@ -122,7 +122,7 @@ func (ms *membership) lonely() string {
 // waiting explains why this node takes no part in a cluster, including any problem that the leader reports for it. It
 // returns "" for a working member.
 func (ms *membership) waiting() string {
-	why := ms.lonely()
+	why := ms.isolationReason()
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	if why == "" || ms.told == "" {
@@ -131,10 +131,10 @@ func (ms *membership) waiting() string {
 	return why + "; the leader says: " + ms.told
 }
 
-// unmoved reports whether a follower should ignore the status report g. That is the case if a leader is known and g
-// comes from a different process than the member record names. Only the leader decides whether a new process replaces a
-// member.
-func (ms *membership) unmoved(record memberRecord, g nodeInfo) bool {
+// ignoresReport reports whether a follower should ignore the status report g because it comes from an unrecorded
+// process. Only the leader decides whether a new process may take over a member's ID. While there is no leader, no
+// report is ignored.
+func (ms *membership) ignoresReport(record memberRecord, g nodeInfo) bool {
 	l, _ := ms.leading.get()
 	return l.known() && record.Nonce != "" && record.Nonce != g.Nonce
 }

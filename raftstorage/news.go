@@ -11,8 +11,8 @@ import (
 
 // This file logs cluster events for operators. Raft's own messages about them are debug output; see [routine].
 
-// tellLeaders logs leader changes, and warns when there has been no leader for so long that writes are rejected.
-func (m *raftNode) tellLeaders(ctx context.Context) {
+// logLeaderChanges logs leader changes, and warns when there has been no leader for so long that writes are rejected.
+func (m *raftNode) logLeaderChanges(ctx context.Context) {
 	var last leader
 	told := false // the lack of a leader was logged
 	for {
@@ -45,8 +45,8 @@ func (m *raftNode) tellLeader(now leader) {
 	m.s.log().Info("another node is the cluster leader", m.s.membership.named(now.id, now.address)...)
 }
 
-// tellSilent logs members that have become unreachable or reachable again. errs holds the query errors by ID.
-func (a *autopilot) tellSilent(servers []raft.Server, errs map[string]error) {
+// logReachability logs members that have become unreachable or reachable again. errs holds the query errors by ID.
+func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error) {
 	for _, server := range servers {
 		var silent, back bool
 		a.contacts.edit(string(server.ID), func(c *contact) {

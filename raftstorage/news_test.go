@@ -46,12 +46,12 @@ func TestNews(t *testing.T) {
 	refused := errors.New("connection refused")
 	a.contacts.answer("vm-2", nodeInfo{}, refused)
 	for range 2 {
-		a.tellSilent(servers, map[string]error{"vm-2": refused})
+		a.logReachability(servers, map[string]error{"vm-2": refused})
 	}
 	says(zapcore.WarnLevel, "a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove", append(other, zap.Error(refused))...)
 	a.contacts.answer("vm-2", nodeInfo{ID: "vm-2"}, nil)
 	for range 2 {
-		a.tellSilent(servers, nil)
+		a.logReachability(servers, nil)
 	}
 	says(zapcore.InfoLevel, "a node is reachable again", other...)
 }

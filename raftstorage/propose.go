@@ -19,10 +19,14 @@ import (
 
 // Propose appends ops to the log as one atomic command and returns once this node has applied it.
 //
-// The error is either that of applying the command (the same on every node; nothing was changed) or a *[resource.Error]
-// with one of these codes: no_leader (nothing was changed; no leader within 5 s, or this node cannot write, or it is
-// closed), overloaded (nothing was changed; too much in flight), too_large, bad_request, outcome_unknown (the command
-// may still be applied: after it was sent, leadership was lost, ctx ended or 10 s passed).
+// If the state machine rejects the command, nothing is changed and every node gets the same error. Any other error is a
+// *[resource.Error] with one of these codes:
+//
+//   - no_leader: there was no leader within 5 s, or this node cannot write or is closed. Nothing was changed.
+//   - overloaded: too many commands or bytes are in flight. Nothing was changed.
+//   - too_large, bad_request: the command is invalid.
+//   - outcome_unknown: the command was sent and may still be applied, but leadership was lost, ctx ended or 10 s
+//     passed.
 func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
 	s, err := n.current()
 	if err != nil {
@@ -44,7 +48,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 		return state.Outcome{}, err
 	}
 	if cmd.ClusterID == "" {
-		if err := s.waitNamed(ctx); err != nil {
+		if err := s.waitForClusterID(ctx); err != nil {
 			return state.Outcome{}, err
 		}
 	}
@@ -75,12 +79,13 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	return outcome, err
 }
 
-// waitNamed waits until the cluster's first command is applied here. Until then not even the default namespace exists.
-func (s *store) waitNamed(ctx context.Context) error {
+// waitForClusterID waits until the cluster's first command is applied here. Until then not even the default namespace
+// exists.
+func (s *store) waitForClusterID(ctx context.Context) error {
 	if s.db.ClusterID() != "" {
 		return nil
 	}
-	waiting, cancel := s.whileHopeful(ctx)
+	waiting, cancel := s.withLeaderTimeout(ctx)
 	defer cancel()
 	if err := until(waiting, func() bool { return s.db.ClusterID() != "" || s.stopped() }); err != nil {
 		return s.rpc.noLeader(err)
@@ -114,7 +119,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		}
 		return state.Outcome{}, s.rpc.noLeader(err)
 	}
-	waiting, cancel := s.whileHopeful(ctx)
+	waiting, cancel := s.withLeaderTimeout(ctx)
 	defer func() { cancel() }()
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 		l, err := s.leading.wait(waiting)
@@ -127,7 +132,8 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			// Other large commands evicted chunks of this one.
 			err = outcome.Err
 		case err == nil && doubt == nil && errors.Is(outcome.Err, state.ErrForgotten):
-			// No earlier attempt can have been applied, so nothing was changed; this node is just too far behind.
+			// The command was rejected as too old to deduplicate, because this node is far behind. All earlier attempts
+			// are known to have failed, so nothing was changed.
 			return state.Outcome{}, &resource.Error{Code: resource.NoLeader, Message: "this node is too far behind to change anything; try again", Err: outcome.Err}
 		case err == nil && isLocal(outcome.Err):
 			return state.Outcome{}, unknownOutcome(outcome.Err)
@@ -139,13 +145,14 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			doubt = cmp.Or(s.storageFailure(), context.Cause(ctx))
 		case !neverApplied(err):
 			doubt = err
-			cancel()                              // after an unknown outcome, restart the wait for a leader
-			waiting, cancel = s.whileHopeful(ctx) //nolint:fatcontext // derived from ctx, not nested
+			cancel()                                   // after an unknown outcome, restart the wait for a leader
+			waiting, cancel = s.withLeaderTimeout(ctx) //nolint:fatcontext // derived from ctx, not nested
 		}
 		if ctx.Err() != nil || s.stopped() {
 			return giveUp(err)
 		}
-		// Use ctx here: the waiting context may expire while an unknown outcome is still being retried.
+		// Pause under ctx rather than the shorter leader timeout. Retries after an unknown outcome continue past that
+		// timeout.
 		s.leading.other(ctx, l, pause)
 		if doubt == nil && waiting.Err() != nil {
 			return giveUp(err)
@@ -153,8 +160,8 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 	}
 }
 
-// whileHopeful returns a child of ctx that expires after the leaderWait timeout.
-func (s *store) whileHopeful(ctx context.Context) (context.Context, context.CancelFunc) {
+// withLeaderTimeout returns a child of ctx that expires after the leaderWait timeout.
+func (s *store) withLeaderTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, s.cfg.timing.leaderWait, errors.New("none was elected in time"))
 }
 
@@ -178,7 +185,7 @@ func (s *store) tryWith(ctx context.Context, l leader, cmd *state.Command, data 
 	case !errors.As(err, &refused), refused.Code == resource.NoLeader, refused.Code == resource.Overloaded,
 		refused.Code == resource.OutcomeUnknown, refused.Code == resource.Internal:
 		return state.Outcome{}, err
-	default: // an apply or validation error
+	default: // the command itself was rejected
 		return state.Outcome{Err: err}, nil
 	}
 	return s.outcome(ctx, cmd.After(answer.Counted), answer.Index)
@@ -250,7 +257,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 // neverApplied reports whether err guarantees that the command is not in the log.
 func neverApplied(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) ||
-		errors.Is(err, raft.ErrLeadershipTransferInProgress) || undone(err) || resource.CodeOf(err) == resource.NoLeader
+		errors.Is(err, raft.ErrLeadershipTransferInProgress) || hadNoEffect(err) || resource.CodeOf(err) == resource.NoLeader
 }
 
 // isLocal reports whether err is a failure of this node rather than the command's deterministic result.

@@ -30,7 +30,7 @@ type raftNode struct {
 	networked bool               // the node has a cluster port
 
 	ending  atomic.Bool
-	handing sync.RWMutex    // read-locked while work is submitted to raft; see asks
+	handing sync.RWMutex    // read-locked while work is submitted to raft; see unlessStopping
 	ctx     context.Context // canceled when the raftNode is stopped
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
@@ -39,7 +39,7 @@ type raftNode struct {
 
 	ready        chan struct{} // closed after this node's first barrier as leader
 	readyOnce    sync.Once
-	led          atomic.Bool               // this node has been leader, so tune restores the usual timeouts
+	led          atomic.Bool               // this node has been leader, so it no longer needs the short startup timeouts
 	settled      atomic.Uint64             // the last term in which this node completed a barrier as leader
 	transferring atomic.Bool               // a leadership transfer is in progress
 	stuckSince   atomic.Pointer[time.Time] // when raft began to reject proposals because of a transfer, or nil
@@ -52,7 +52,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	if err == nil {
 		s.checkRecovering(conf.Servers)
 	}
-	if err == nil && len(conf.Servers) == 0 && c.mayBegin() && s.membership.boundTo() == "" {
+	if err == nil && len(conf.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundTo() == "" {
 		conf, err = s.bootstrap(cmp.Or(p.address, string(localAddress)))
 	}
 	if err != nil {
@@ -99,11 +99,11 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	m.wg.Go(func() { m.followLeadership(notify, seen) })
 	m.loop(m.maintain)
 	if m.networked {
-		m.loop(m.tellLeaders)
+		m.loop(m.logLeaderChanges)
 		m.loop(m.nudge)
 	}
 	if m.networked && !s.cfg.manual {
-		m.loop(s.membership.belong)
+		m.loop(s.membership.maintainMembership)
 	}
 	return m, nil
 }
@@ -154,9 +154,9 @@ func newRaft(conf *raft.Config, f raft.FSM, logs raft.LogStore, stable raft.Stab
 	return raft.NewRaft(conf, f, logs, stable, snaps, trans)
 }
 
-// following returns the known leader's address and ID, or empty values while this node is a candidate. Raft itself can
-// keep reporting the previous leader until the election ends, if a heartbeat arrived just as leadership was transferred
-// to this server.
+// following returns the known leader's address and ID, or empty values while this node is a candidate. Raft's own value
+// can be stale for a candidate. If a heartbeat arrives during a leadership transfer to this server, raft reports the
+// previous leader until the election ends.
 func (m *raftNode) following() (raft.ServerAddress, raft.ServerID) {
 	if m.raft.State() == raft.Candidate {
 		return "", ""

@@ -25,7 +25,7 @@ func (m *raftNode) finish() {
 	answered := make(chan struct{})
 	go func() {
 		defer close(answered)
-		_ = m.raft.Barrier(finishTime).Error() // ordered after all pending entries
+		_ = m.raft.Barrier(finishTime).Error() // the barrier completes only after all pending entries
 	}()
 	for {
 		select {

@@ -94,9 +94,9 @@ func (m *raftNode) stepDown(ctx context.Context) error {
 	}
 }
 
-// asks runs f, which submits work to raft. During shutdown it skips f and returns false, because raft never resolves
-// futures that are still queued when it stops.
-func (m *raftNode) asks(f func()) bool {
+// unlessStopping runs f, which submits work to raft. During shutdown it skips f and returns false, because raft never
+// resolves futures that are still queued when it stops.
+func (m *raftNode) unlessStopping(f func()) bool {
 	m.handing.RLock()
 	defer m.handing.RUnlock()
 	if m.ending.Load() {

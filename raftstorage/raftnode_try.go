@@ -19,8 +19,8 @@ func (m *raftNode) try(ctx context.Context, entries [][]byte) (state.Outcome, er
 	}
 	answered := make(chan answer, 1)
 	futures := make([]raft.ApplyFuture, len(entries))
-	deadline, _ := ctx.Deadline() // always set; see propose
-	handed := m.asks(func() {
+	deadline, _ := ctx.Deadline() // store.propose always sets a deadline
+	handed := m.unlessStopping(func() {
 		for i, e := range entries {
 			futures[i] = m.raft.Apply(e, max(time.Until(deadline), time.Millisecond))
 		}

@@ -22,10 +22,11 @@ func (s *store) ready(ctx context.Context) error {
 	}
 	ctx, cancel := s.retryingStore().WhileWorking(ctx)
 	defer cancel()
-	// The node that bootstrapped the cluster has no join list, but it too needs its peers after losing its state.
+	// A member that has lost its state must catch up from its peers. This includes the node that bootstrapped the
+	// cluster, even though it has no join list.
 	needsPeers := s.partial.Load() && len(s.membership.servers()) > 1
 	switch {
-	case s.db.ClusterID() == "" && s.cluster.Load().mayBegin() && !needsPeers:
+	case s.db.ClusterID() == "" && s.cluster.Load().bootstrapsAlone() && !needsPeers:
 		if err := s.waitForCluster(ctx, s.cfg.timing.catchUp); err != nil {
 			if failed := s.storageFailure(); failed != nil {
 				return failed

@@ -89,7 +89,7 @@ func (s *store) finishRecovery(ctx context.Context) error {
 	if s.db.ClusterID() != id {
 		ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 		defer cancel()
-		if _, err := s.propose(ctx, state.Command{ClusterID: id, ReplaceID: true, Anew: s.membership.understood(state.LevelAnew)}); err != nil {
+		if _, err := s.propose(ctx, state.Command{ClusterID: id, ReplaceID: true, Anew: s.membership.allSupport(state.LevelAnew)}); err != nil {
 			return fmt.Errorf("new id of the cluster: %w", err)
 		}
 	}

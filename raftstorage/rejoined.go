@@ -26,7 +26,7 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	case s.soleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil
 	case c == nil:
-		return errors.New(cmp.Or(ms.lonely(), "this node is not the leader yet"))
+		return errors.New(cmp.Or(ms.isolationReason(), "this node is not the leader yet"))
 	case !l.known() || readOnly != nil:
 		if err := ms.checkLeaderless(ctx, c.Join); err != nil {
 			return cmp.Or(readOnly, err)
@@ -43,8 +43,8 @@ func (n *Node) Rejoined(ctx context.Context) error {
 }
 
 // awaitsPromotion reports whether this server is a non-voter that the cluster still needs as a voter. It relies on the
-// leader's report rather than the local configuration, because during a scale-up the leader may still aim for the old
-// number of voters.
+// leader's report. During a scale-up, this node may be configured for more voters than the leader is, and would wait
+// for a promotion that never comes.
 func (ms *membership) awaitsPromotion() bool {
 	voters := votersOf(ms.servers())
 	_, votes := findServer(voters, string(ms.id()))

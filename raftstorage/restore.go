@@ -202,12 +202,12 @@ func (r *restorer) insist(ctx context.Context, do func(context.Context) error) e
 	}
 }
 
-// endRestore proposes the command that applies the uploaded parts. That can outlast the proposal timeout, so after an
-// error it checks the state for success.
+// endRestore proposes the command that applies the uploaded parts. Applying can take longer than the proposal timeout.
+// So after an error, endRestore checks whether the restore has succeeded anyway.
 func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore) error {
 	origin := state.OriginOf(ctx)
 	return s.restorer.insist(ctx, func(ctx context.Context) error {
-		_, err := s.propose(ctx, state.Command{Restore: restore, Anew: s.membership.understood(state.LevelAnew), Origin: &origin})
+		_, err := s.propose(ctx, state.Command{Restore: restore, Anew: s.membership.allSupport(state.LevelAnew), Origin: &origin})
 		if err == nil || resource.CodeOf(err) == resource.ValidationFailed {
 			return err
 		}
@@ -215,7 +215,7 @@ func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore)
 			return err
 		}
 		if last, found, problem := s.db.LastRestore(); problem == nil && found && last.ID == restore.ID {
-			return nil // it succeeded after all
+			return nil // the restore was applied despite the error
 		}
 		return err
 	})

@@ -88,7 +88,7 @@ func (n *Node) Status() Status {
 		Rebuilt:       s.rebuilt,
 		Joining:       s.membership.waiting(),
 		Elsewhere:     s.membership.recovered(),
-		Apart:         s.membership.severed(),
+		Apart:         s.membership.disconnectedReason(),
 	}
 	if s.cluster.Load() != nil {
 		st.LeaderAddress, st.LeaderUnreachable = string(at), s.membership.leaderUnreachable(leader)

@@ -106,13 +106,14 @@ func (s *store) close() error {
 			s.locks.Close()
 		}
 		s.membership.leaveOnExit()
-	} else { // without a leader nothing can commit
+	} else { // without a leader, no command can be committed
 		if s.locks != nil {
 			s.locks.Abandon()
 		}
 		drain = 0
 	}
-	if err := s.stepDown(context.Background()); err != nil { // before draining, so that writes continue on the new leader
+	// Transfer leadership before draining, so that pending writes continue on the new leader.
+	if err := s.stepDown(context.Background()); err != nil {
 		s.log().Warn("leadership transfer failed; the other nodes must elect a leader", zap.Error(err))
 	}
 	s.counter.drain(drain)

@@ -53,7 +53,7 @@ func (u *upkeep) snapshotTaken(index uint64) {
 	u.snapshotIndex.Store(index)
 }
 
-// trailing is how many entries a snapshot leaves in the log: about 64 MiB of them.
+// trailing returns how many log entries to keep after a snapshot, so that they total about 64 MiB.
 func (u *upkeep) trailing() uint64 {
 	entries, bytes := u.entries.Load(), u.bytes.Load()
 	if entries == 0 || bytes == 0 {

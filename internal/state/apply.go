@@ -111,7 +111,8 @@ func (db *DB) applyAll(entries []Entry, outcomes []Outcome) error {
 	if db.applyBatch(entries, outcomes) == nil {
 		return stopped(outcomes)
 	}
-	// The batch panicked and nothing was applied. Retry one entry at a time, to halt right before the culprit.
+	// The batch panicked and nothing was applied. Retry one entry at a time, so that all entries before the one that
+	// panics are still applied.
 	for i := range entries {
 		outcomes[i] = Outcome{Index: entries[i].Index}
 		if err := db.applyBatch(entries[i:i+1], outcomes[i:i+1]); err != nil {
@@ -325,8 +326,8 @@ func (db *DB) checkAt(ops []Op, now time.Time) (refused error) {
 	return cmp.Or(err, refused)
 }
 
-// plan computes the effects of ops without applying them, and passes the result to see.
-func (db *DB) plan(ops []Op, now time.Time, see func(*plan)) error {
+// plan computes the effects of ops without applying them, and calls fn with the resulting plan.
+func (db *DB) plan(ops []Op, now time.Time, fn func(*plan)) error {
 	cmd := Command{Ops: ops, Time: now}
 	changes, err := cmd.changesOf()
 	if err != nil {
@@ -341,7 +342,7 @@ func (db *DB) plan(ops []Op, now time.Time, see func(*plan)) error {
 		if err != nil {
 			return err
 		}
-		see(p)
+		fn(p)
 		return nil
 	})
 }

@@ -171,9 +171,9 @@ func (b *batch) dropChunk(orderKey, sum []byte) error {
 	return b.tx.Bucket(bucketChunkOrder).Delete(orderKey)
 }
 
-// assemble joins a command's chunks and releases its references to them. A non-nil outcome is the reason to reject the
-// command, whereas err is a database error.
-func (b *batch) assemble(l *large) (command []byte, outcome, err error) {
+// assemble joins a command's chunks and releases its references to them. If the command must be rejected, rejection
+// gives the reason. err reports a database failure.
+func (b *batch) assemble(l *large) (command []byte, rejection, err error) {
 	chunks := b.tx.Bucket(bucketChunks)
 	if l.size > MaxCommandSize+1024 {
 		return nil, resource.Errorf(resource.TooLarge, "a command must not be larger than %d bytes", MaxCommandSize), nil
@@ -182,7 +182,7 @@ func (b *batch) assemble(l *large) (command []byte, outcome, err error) {
 	for _, sum := range l.sums {
 		value := chunks.Get(sum[:])
 		if value == nil {
-			outcome = &resource.Error{Code: resource.Overloaded, Message: "too many large changes at once; try again", Err: ErrChunksMissing}
+			rejection = &resource.Error{Code: resource.Overloaded, Message: "too many large changes at once; try again", Err: ErrChunksMissing}
 			continue
 		}
 		header, data, err := cutChunkHeader(value)
@@ -203,10 +203,10 @@ func (b *batch) assemble(l *large) (command []byte, outcome, err error) {
 			return nil, nil, err
 		}
 	}
-	if outcome == nil && uint64(len(command)) != l.size {
-		outcome = resource.Errorf(resource.BadRequest, "a command does not match its declared size")
+	if rejection == nil && uint64(len(command)) != l.size {
+		rejection = resource.Errorf(resource.BadRequest, "a command does not match its declared size")
 	}
-	return command, outcome, nil
+	return command, rejection, nil
 }
 
 // countChunks recomputes the bytes of all chunks, for a restored database.

@@ -90,8 +90,8 @@ type Command struct {
 	// ID deduplicates the command: if it was already applied, its first outcome is returned. The zero ID is not
 	// deduplicated.
 	ID [16]byte
-	// Since is the proposer's applied index at its first attempt. A command old enough that its ID may have been
-	// evicted is rejected; see [ErrForgotten].
+	// Since is the proposer's applied index when it first proposed the command. If that was too long ago to detect a
+	// duplicate, the command is rejected; see [ErrForgotten].
 	Since uint64
 	// Time becomes createdAt and updatedAt. The proposer stamps it; applying reads no clock.
 	Time time.Time
@@ -107,9 +107,9 @@ type Command struct {
 	Ops []Op
 	// Restore, if set, replaces all user data with a backup. Ops must then be empty.
 	Restore *Restore
-	// Anew makes resource versions jump above every version that any cluster can have assigned so far. It is set by
-	// restores and recoveries. Otherwise a version is just the log index, which can repeat after those events, and
-	// clients could mistake new content for a version that they have seen. Anew needs [LevelAnew].
+	// Anew makes resource versions jump above all versions that any cluster has assigned so far. Restores and
+	// recoveries set it. Versions are derived from log indexes, which can repeat after a restore or a recovery. Without
+	// the jump, a client could see the same version for different content. Anew needs [LevelAnew].
 	Anew bool
 	// Origin identifies the author of the changes. The history records the command only if it is set; see
 	// [Origin.Keeps]. It needs [LevelTrials].
@@ -125,8 +125,8 @@ const (
 	MaxCommandSize = 24 << 20
 	// MaxOps bounds the operations of one command.
 	MaxOps = 10_000
-	// maxListed limits the operations on [Listed] records, which do not count toward MaxOps. A command has one such
-	// operation for each resource that the resource files list or have stopped listing.
+	// maxListed limits the operations on [Listed] records, which do not count toward MaxOps. Applying resource files
+	// takes one such operation for each resource that is in the files or was removed from them.
 	maxListed = 3 * MaxOps
 	// maxPart is the maximum length of the kind, the namespace and the name in a key.
 	maxPart = 1 << 10

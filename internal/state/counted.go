@@ -2,7 +2,8 @@ package state
 
 import "slices"
 
-// Counted returns the resulting data of each document that a decoded command incremented, by operation index.
+// Counted returns the new data of each document that the command incremented, keyed by operation index. The command
+// must come from [Decode].
 func (c *Command) Counted(o Outcome) (counted map[int][]byte) {
 	for i, op := range c.written() {
 		if op.counted && i < len(o.Results) {
@@ -15,8 +16,8 @@ func (c *Command) Counted(o Outcome) (counted map[int][]byte) {
 	return counted
 }
 
-// After returns a copy of c in which each increment is replaced by a put of the resulting document. counted comes from
-// [Command.Counted], and the copy is meant for [DB.Outcome].
+// After returns a copy of c to pass to [DB.Outcome]. In the copy, each increment is replaced by a put of the resulting
+// document. The argument holds those documents, as returned by [Command.Counted].
 func (c *Command) After(counted map[int][]byte) *Command {
 	after := *c
 	after.Ops = slices.Clone(c.Ops)

@@ -38,7 +38,8 @@ type DB struct {
 
 	applying sync.Mutex // held by Apply, Restore and Close; guards handle against change
 	handle   *handle    // replacing the handle requires both applying and mu
-	unmarked string     // the boot ID, if a full disk kept Open from writing the dirty file
+	// pendingBootID is the boot ID that still has to be written to [dirtyFile], because the disk was full during Open.
+	pendingBootID string
 
 	mu     sync.Mutex // never held across a blocking call
 	meta   meta
@@ -92,7 +93,7 @@ func Open(dir string, opts Options) (*DB, error) {
 		return nil, marked
 	}
 	if marked != nil {
-		db.unmarked = opts.BootID
+		db.pendingBootID = opts.BootID
 	}
 	if err := db.openFile(marked); err != nil {
 		return nil, err

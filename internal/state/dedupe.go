@@ -18,8 +18,9 @@ const dedupeWindow = 65_536
 // applied. The command is not applied now.
 var ErrForgotten = errors.New("the outcome of the command is no longer known")
 
-// forgotten returns an error if cmd is too old to be deduplicated. That is the case once the ID of any entry after
-// cmd.Since has been evicted, because that entry may have been cmd itself. The result is the same on every node.
+// forgotten returns an error if cmd is too old to be deduplicated. An earlier attempt of cmd may have been applied at
+// any index after cmd.Since. Once a command ID from that range has been evicted, a duplicate can no longer be ruled
+// out. The result is the same on every node.
 func (m *meta) forgotten(cmd *Command) error {
 	if cmd.ID == [16]byte{} || cmd.Since >= m.forgot {
 		return nil
@@ -70,9 +71,9 @@ func (c *Command) written() (all []intendedWrite) {
 	return all
 }
 
-// remembered returns the outcome of an already applied command, or nil. Its records are what the command wrote, even
-// if the resources have changed since. Otherwise a caller would take a later version for its own, and could overwrite
-// a change that it has never seen.
+// remembered returns the outcome of an already applied command, or nil. The outcome holds the records as the command
+// wrote them, even if the resources have changed since. If it held the current versions, the caller could use them in a
+// conditional write and overwrite a change that it has never seen.
 func remembered(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outcome, error) {
 	if id == [16]byte{} {
 		return nil, nil

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// formatPlain is the first byte of every log entry: a protobuf message follows, its last field
-// a checksum of everything before it. Other values are left for compression and encryption.
+// formatPlain is the first byte of every log entry. It is followed by a protobuf message, whose last field is a
+// checksum of all preceding bytes. Other values are reserved for compression and encryption.
 const formatPlain byte = 0x01
 
 // The fields of an envelope.
@@ -362,14 +362,14 @@ func decodeClaim(f field, claims *[]resource.Claim) error {
 	return err
 }
 
-// decodeStrings decodes the string fields 1, 2, … of msg through the pointers in into, which point to fields of item.
-// It then appends item to list.
-func decodeStrings[T any](list []T, item *T, msg []byte, name string, into ...*string) ([]T, error) {
+// decodeStrings decodes a message of string fields into item, and appends item to list. Field n of the message is
+// stored in *dst[n-1], so dst must point to the fields of item.
+func decodeStrings[T any](list []T, item *T, msg []byte, name string, dst ...*string) ([]T, error) {
 	err := eachField(msg, func(f field) (err error) {
-		if int(f.number) > len(into) {
+		if int(f.number) > len(dst) {
 			return unknownField(name, f)
 		}
-		*into[f.number-1], err = f.string()
+		*dst[f.number-1], err = f.string()
 		return err
 	})
 	return append(list, *item), err

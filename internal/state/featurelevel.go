@@ -38,7 +38,8 @@ const (
 	LevelTrials = 7
 	// LevelAccess adds strictPaths, the policy auth, and the policy options that came with them.
 	LevelAccess = 8
-	// LevelQuotas adds named rate limits and calendar periods, and counters that do not depend on a position.
+	// LevelQuotas adds named rate limits and calendar periods. From this level on, a rate limit's counters do not
+	// depend on its position in the list of policies.
 	LevelQuotas = 9
 	// LevelServices adds retryOn, totalTimeout, discovery, credential, clientCertificate, and mirroring to a service.
 	LevelServices = 10
@@ -55,7 +56,7 @@ const (
 
 // levelOfData returns the feature level that a resource needs, given its stored data.
 func levelOfData(key resource.Key, data []byte) int {
-	if key.Kind == Candidate && key.Namespace != "" { // an older node looks for one candidate only
+	if key.Kind == Candidate && key.Namespace != "" { // older nodes do not support a candidate per namespace
 		return max(LevelRollouts, levelOfCandidate(data))
 	}
 	if key.Kind == Candidate {
@@ -78,7 +79,7 @@ func levelOfCandidate(data []byte) int {
 		return LevelTrials
 	}
 	cmd, err := Decode(record.Command)
-	if err != nil || record.Aborted != "" { // no node serves this candidate
+	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
 		return LevelTrials
 	}
 	if record.Max4xx != nil { // an older leader would promote the canary without checking 4xx responses
@@ -124,7 +125,8 @@ func (c *Command) levelWith(changes []change) int {
 
 // Level is the [FeatureLevel] that all members must have before the command can be proposed.
 func (c *Command) Level() int {
-	level := c.levelWith(nil) // c.changes is not needed: Decode copies it into the fields checked below
+	// Passing c.changes is unnecessary, because Decode copies the changes into the fields that are checked below.
+	level := c.levelWith(nil)
 	for _, op := range c.Ops {
 		level = max(level, op.changeType().level(), levelOfData(op.Key, op.Data), levelOfExpiry(expiryOf(op.Expires)))
 	}

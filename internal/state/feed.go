@@ -23,7 +23,7 @@ type feed struct {
 	mu         sync.Mutex
 	ring       [feedSize]Change
 	next       uint64        // how many changes were ever published
-	floor      uint64        // index at open or at the last reset; only later changes were published
+	floor      uint64        // the feed has only the changes after this log index
 	generation uint64        // counts resets
 	wake       chan struct{} // closed and replaced when there is something new
 	closed     bool

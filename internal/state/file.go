@@ -59,20 +59,19 @@ func (db *DB) discard(reason string) error {
 	return nil
 }
 
-// openFile opens state.db if it is valid, and otherwise creates a new one. marked is the error from writing the dirty
-// file. If marked is not nil, no new database is created: without the dirty file, an unsynced state would look clean
-// after a machine crash.
-func (db *DB) openFile(marked error) error {
-	if _, err := os.Stat(db.path()); err != nil && marked != nil {
-		return marked
+// openFile opens state.db if it is valid, and otherwise creates a new one. If writing [dirtyFile] failed with markErr,
+// no new database is created. Without that marker, a machine crash could lose unsynced writes unnoticed.
+func (db *DB) openFile(markErr error) error {
+	if _, err := os.Stat(db.path()); err != nil && markErr != nil {
+		return markErr
 	}
 	b, m, err := openExisting(db.path())
 	if damage, ok := errors.AsType[*damageError](err); ok {
 		if err := db.discard(damage.Error()); err != nil {
 			return err
 		}
-		if marked != nil {
-			return marked
+		if markErr != nil {
+			return markErr
 		}
 		b, m, err = openExisting(db.path())
 	}
@@ -83,15 +82,15 @@ func (db *DB) openFile(marked error) error {
 	return nil
 }
 
-// mark writes the dirty file if Open could not.
+// mark writes [dirtyFile] if a full disk kept Open from writing it.
 func (db *DB) mark() error {
-	if db.unmarked == "" {
+	if db.pendingBootID == "" {
 		return nil
 	}
-	if err := markDirty(db.dir, db.unmarked); err != nil {
+	if err := markDirty(db.dir, db.pendingBootID); err != nil {
 		return err
 	}
-	db.unmarked = ""
+	db.pendingBootID = ""
 	return nil
 }
 
@@ -179,7 +178,7 @@ func uncleanReason(dir, bootID string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("state directory: %w", err)
 	case string(before) == bootID && bootID != unknownBoot:
-		return "", nil // only the process ended; what it wrote is in the page cache
+		return "", nil // only the process crashed, so its writes survive in the page cache
 	}
 	return "the machine went down while state.db was open", nil
 }

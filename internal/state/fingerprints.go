@@ -7,10 +7,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// A fingerprint summarizes the part of a resource that others depend on, such as the schema of a collection for its
-// documents. The proposer validates a document against the collection and includes that fingerprint in the command.
-// Two rules make this equivalent to validating at apply time: a resource is stored only if the fingerprints that it
-// was validated against are current, and a fingerprint cannot change while any resource validated against the old one
+// A fingerprint summarizes the part of a resource that other resources depend on. For example, documents depend on the
+// schema of their collection. The proposer validates a document against the schema, and includes the collection's
+// fingerprint in the command.
+//
+// Two rules make this equivalent to validating at apply time. First, a resource is stored only if the fingerprints in
+// its command are still current. Second, a fingerprint cannot change while a resource that was validated against it
 // exists.
 
 // checkFingerprints enforces the two fingerprint rules above for one resource.
@@ -48,7 +50,7 @@ func (p *plan) left(key resource.Key) (*stored, error) {
 	return getStored(p.tx, key)
 }
 
-// checkedAgainst reports whether the command stores e's resource and validated it against the new fingerprint of
+// checkedAgainst reports whether the command stores a value for e that was validated against the new fingerprint of
 // target.
 func (e *effect) checkedAgainst(target *effect) bool {
 	return slices.ContainsFunc(e.checked, func(r resource.Reference) bool {

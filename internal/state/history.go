@@ -24,8 +24,8 @@ const (
 	maxHistoryAge   = 90 * 24 * time.Hour
 )
 
-// bounds limit the history by transactions and bytes. A transaction whose previous contents exceed half the byte
-// limit is recorded without them.
+// bounds limits the number of transactions in the history and their total size. If one transaction replaces more than
+// half the size limit, the history records the transaction but not the replaced contents.
 type bounds struct{ count, bytes uint64 }
 
 // Transaction is a command that the history keeps.
@@ -119,7 +119,8 @@ func (b *batch) addTransaction(t *Transaction, before []*stored) error {
 	}
 	value := t.encode()
 	if old := history.Get(indexKey(t.Index)); old != nil {
-		// After a restore without Anew, a transaction from another cluster can have the same index.
+		// The index is taken by a transaction from another cluster's backup, so replace that transaction. This can
+		// happen after a restore without [Command.Anew].
 		if err := b.forget(history, contents, indexKey(t.Index), old); err != nil {
 			return err
 		}
@@ -166,9 +167,9 @@ func (b *batch) forget(history, contents *bolt.Bucket, key, value []byte) error 
 	return history.Delete(key)
 }
 
-// count adjusts the reference count of a stored content by the delta in more, and deletes the content when the count
-// reaches zero. data is needed only for the first reference.
-func (b *batch) count(contents *bolt.Bucket, of Content, data []byte, more int) error {
+// count adds delta to the reference count of a stored content, and deletes the content when the count reaches zero.
+// data is needed only for the first reference.
+func (b *batch) count(contents *bolt.Bucket, of Content, data []byte, delta int) error {
 	var users uint64
 	if value := contents.Get(of[:]); value != nil {
 		var err error
@@ -178,7 +179,7 @@ func (b *batch) count(contents *bolt.Bucket, of Content, data []byte, more int) 
 	} else {
 		b.meta.historyBytes += uint64(len(data))
 	}
-	users += uint64(more)
+	users += uint64(delta)
 	if users == 0 {
 		b.meta.historyBytes -= uint64(len(data))
 		return contents.Delete(of[:])

@@ -2,9 +2,9 @@ package state
 
 import "slices"
 
-// The store's internal kinds. They are not in the registry, so clients cannot address them, and their data belongs to
-// the package named in each comment. Like other resources they support conditions, are versioned, replicated and
-// persisted, and can depend on each other; see [Op].
+// The store's internal kinds. They are not in the registry, so clients cannot address them. Each comment below names
+// the package that owns the kind's data. Like other resources, they are versioned, replicated and persisted. They also
+// support conditions and dependencies; see [Op].
 const (
 	// DataKey is a wrapped key that encrypts secrets; package keyring.
 	DataKey = "datakey"
@@ -22,7 +22,7 @@ const (
 	Setting = "setting"
 	// Candidate is a pending change that is being tested before it takes effect; package change.
 	Candidate = "candidate"
-	// Listed records what the resource files of the nodes have listed; package change. It needs [LevelRollouts].
+	// Listed records which resources the nodes' resource files declare; package change. It needs [LevelRollouts].
 	Listed = "listed"
 	// Part is a piece of a backup that is about to be restored, see [Restore].
 	Part = "part"

@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// linkedFirst is the order of preference for the kind named in a "still linked" error. Other kinds come last.
+// linkedFirst ranks the kinds of referring resources. A "still linked" error names only the highest-ranked kind. Kinds
+// that are not listed rank last.
 var linkedFirst = []string{"route", "service", "module", "domain", "collection"}
 
 // checkUnused reports a deleted resource that others still need.
@@ -24,11 +25,13 @@ func (p *plan) checkUnused(e *effect) error {
 	return err
 }
 
-// linkedKinds returns the kinds of the resources that will refer to e after the command. A referrer that the command
-// touches is included only if count returns true for it. Expired referrers are left out and planned for deletion.
+// linkedKinds returns the kinds of the resources that will still refer to e after the command. Resources that the
+// command itself touches are first filtered by the callback. Expired resources are skipped and added to the plan for
+// deletion.
 func (p *plan) linkedKinds(e *effect, count func(*effect) bool) (map[string]bool, error) {
 	kinds := map[string]bool{}
-	// Find untouched referrers in the index, with one seek per source kind.
+	// Look up the referrers that the command does not touch. One per kind is enough, so seek to the next kind after a
+	// match.
 	prefix := refPrefix(e.key)
 	cursor := p.tx.Bucket(bucketRefs).Cursor()
 	for k, _ := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); {

@@ -134,11 +134,12 @@ func (m *meta) rename(id string) {
 // version returns the resource version assigned at a log index.
 func (m *meta) version(index uint64) uint64 { return index + m.ahead }
 
-// anew implements [Command.Anew]. It raises the version offset so that new versions exceed highest and are at least the
-// command's Unix time in microseconds. They then exceed all versions assigned by other clusters or by lost log entries.
-func (m *meta) anew(cmd *Command, index, highest uint64) {
+// anew implements [Command.Anew] by raising the offset from log indexes to versions. New versions are greater than
+// maxVersion, and no less than the command's Unix time in microseconds. Using the time also puts them above versions
+// that this node has never seen, from other clusters or from lost log entries.
+func (m *meta) anew(cmd *Command, index, maxVersion uint64) {
 	if cmd.Anew {
-		m.ahead = max(m.version(index), highest+1, uint64(max(cmd.Time.UnixMicro(), 0))) - index
+		m.ahead = max(m.version(index), maxVersion+1, uint64(max(cmd.Time.UnixMicro(), 0))) - index
 	}
 }
 

@@ -30,9 +30,9 @@ func OriginOf(ctx context.Context) Origin {
 	return o
 }
 
-// Keeps reports whether the history records a command with these operations, which it does for canary events and for
-// changes to user resources. Internal kinds never count. Documents count only if [Origin.Source] indicates a person,
-// rather than a module or another program.
+// Keeps reports whether the history records a command with these operations. Canary events and changes to user
+// resources are recorded, and changes to internal kinds are not. Changes to documents are recorded only if
+// [Origin.Source] indicates a person, rather than a module or another program.
 func (o Origin) Keeps(ops []Op) bool {
 	if o.Canary.ID != "" {
 		return true

@@ -33,7 +33,7 @@ type plan struct {
 type effect struct {
 	key      resource.Key
 	old, new *stored              // nil if the resource does not exist
-	checked  []resource.Reference // references of the put, including fingerprints; nil without a put
+	checked  []resource.Reference // references of the new value, with fingerprints; nil if no value is stored
 	op       int                  // index of the last operation on the resource
 }
 

@@ -150,8 +150,8 @@ func (r *Reader) After(ctx context.Context, kind, namespace, prefix, name string
 	return r.list(ctx, kind, join(namespace, prefix), append(join(namespace, name), 0), 0, nil)
 }
 
-// walkedAtOnce is how many keys are skipped between context checks.
-const walkedAtOnce = 4096
+// keysPerContextCheck is how many keys are skipped between context checks.
+const keysPerContextCheck = 4096
 
 // Count is how many resources Page would list without an offset.
 func (r *Reader) Count(kind, namespace, prefix string) int {
@@ -166,9 +166,9 @@ func (r *Reader) Count(kind, namespace, prefix string) int {
 	return n
 }
 
-// list iterates over the resources whose database keys begin with prefix. It seeks to the key in from, and then skips
-// offset resources.
-func (r *Reader) list(ctx context.Context, kind string, prefix, from []byte, offset int, may func([]byte) bool) iter.Seq2[Record, error] {
+// list iterates over the resources whose database keys begin with prefix. It seeks to startKey, and then skips offset
+// resources.
+func (r *Reader) list(ctx context.Context, kind string, prefix, startKey []byte, offset int, may func([]byte) bool) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		bucket := r.tx.Bucket(bucketResources).Bucket([]byte(kind))
 		if bucket == nil {
@@ -180,12 +180,12 @@ func (r *Reader) list(ctx context.Context, kind string, prefix, from []byte, off
 			return
 		}
 		cursor, skip := bucket.Cursor(), offset
-		for k, v := cursor.Seek(from); k != nil && bytes.HasPrefix(k, prefix); k, v = cursor.Next() {
+		for k, v := cursor.Seek(startKey); k != nil && bytes.HasPrefix(k, prefix); k, v = cursor.Next() {
 			if may != nil && !may(v) {
 				continue
 			}
 			if skip > 0 {
-				if (skip-1)%walkedAtOnce == 0 && ctx.Err() != nil {
+				if (skip-1)%keysPerContextCheck == 0 && ctx.Err() != nil {
 					yield(Record{}, context.Cause(ctx))
 					return
 				}

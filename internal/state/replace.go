@@ -136,9 +136,9 @@ type contentError struct{ err error }
 func (e *contentError) Error() string { return e.err.Error() }
 func (e *contentError) Unwrap() error { return e.err }
 
-// check verifies the whole backup. A non-nil refused is the reason to reject the command. err reports a database
+// check verifies the whole backup. If the command must be rejected, rejection gives the reason. err reports a database
 // failure or a backup in a newer format.
-func (r *replacement) check(tx *bolt.Tx) (backup meta, refused, err error) {
+func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 	in := newPartReader(tx, r.restore.ID)
 	var highest uint64
 	backup, err = readBackup(in, func(_ resource.Key, value []byte) error {
@@ -157,7 +157,8 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, refused, err error) {
 	switch {
 	case in.err != nil:
 		return backup, nil, in.err
-	case !in.matches(r.restore.Sum): // must precede the checks of err, because missing parts also set err
+	// Check the hash before err, because missing parts also cause a decoding error.
+	case !in.matches(r.restore.Sum):
 		return backup, &resource.Error{Code: resource.Conflict, Message: "parts of the backup are missing: another one was restored at the same time"}, nil
 	case errors.As(err, &unknown):
 		return backup, nil, err

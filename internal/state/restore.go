@@ -35,8 +35,8 @@ func (db *DB) Restore(r io.Reader) error {
 	return nil
 }
 
-// swap switches to a new file that has already been renamed into place. The caller holds applying. Readers of the old
-// file are not interrupted.
+// swap switches to a new file that has already been renamed into place. The caller holds db.applying. Readers of the
+// old file are not interrupted.
 func (db *DB) swap(b *bolt.DB, m meta) {
 	old := db.handle
 	db.hashes.reset(m) // must come first, so that [DB.HashAt] has the hash once the new index is visible
@@ -124,7 +124,7 @@ func (l *loader) commit() error {
 
 func (l *loader) rollback() {
 	if l.tx != nil {
-		_ = l.tx.Rollback() // fails only if it was committed
+		_ = l.tx.Rollback() // fails only if the transaction is already closed
 	}
 }
 

@@ -37,7 +37,7 @@ func (e rewindEntry) size() int {
 }
 
 // AllowRewind starts recording previous values for [DB.Rewind] at the current index. Recording ends with the first
-// command whose timestamp is after until. Passing the zero time ends it immediately.
+// command whose timestamp is after the given time. Passing the zero time ends recording immediately.
 func (db *DB) AllowRewind(until time.Time) {
 	db.applying.Lock()
 	defer db.applying.Unlock()

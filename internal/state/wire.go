@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The messages of this package are written by hand with protowire: they are small, their encoding must be the same
-// bytes on every node and in every version (which generated code does not promise), and decoding must detect unknown
-// fields instead of keeping them silently.
+// This package encodes its small messages with protowire instead of generated code, for two reasons. The encoding must
+// be identical on every node and in every version, which generated code does not promise. Decoding must also detect
+// unknown fields instead of keeping them silently.
 
 // ignorable is the lowest field number that a decoder may skip if it does not know the field. An unknown field with a
 // lower number is an error, because it holds essential data from a newer version.

@@ -16,12 +16,12 @@ type freshness struct {
 	start   time.Time
 
 	mu      sync.Mutex
-	running *asking // the barrier in progress, which began too early for new callers to share
-	next    *asking // the queued barrier, which starts when the running one is done
+	running *barrierCall // the barrier in progress; new callers cannot share it, as it may miss recent writes
+	next    *barrierCall // the queued barrier, which starts when the running one is done
 }
 
-// asking is one barrier call, whose result several readers can wait for.
-type asking struct {
+// barrierCall is one barrier call, whose result several readers can wait for.
+type barrierCall struct {
 	done chan struct{}
 	err  error
 }
@@ -41,14 +41,14 @@ func (f *freshness) check(ctx context.Context, name string) bool {
 		return false
 	}
 	f.mu.Lock()
-	var mine *asking
+	var mine *barrierCall
 	switch {
 	case f.running == nil:
-		mine = &asking{done: make(chan struct{})}
+		mine = &barrierCall{done: make(chan struct{})}
 		f.running = mine
-		go f.ask(mine)
+		go f.runBarriers(mine)
 	case f.next == nil:
-		f.next = &asking{done: make(chan struct{})}
+		f.next = &barrierCall{done: make(chan struct{})}
 		mine = f.next
 	default:
 		mine = f.next
@@ -62,8 +62,8 @@ func (f *freshness) check(ctx context.Context, name string) bool {
 	}
 }
 
-// ask runs barrier a and then each queued one, until none is left.
-func (f *freshness) ask(a *asking) {
+// runBarriers runs barrier a and then each queued one, until none is left.
+func (f *freshness) runBarriers(a *barrierCall) {
 	for a != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 		a.err = f.barrier(ctx)

@@ -33,7 +33,7 @@ func (s *Storage) Lock(ctx context.Context, name string) error {
 	}
 	try := acquire
 	if strings.HasPrefix(name, "issue_cert_") {
-		try = func() error { return patiently(ctx, acquire) }
+		try = func() error { return retryTransient(ctx, acquire) }
 	}
 	if err := try(); err != nil {
 		return ended(ctx, err)
@@ -60,7 +60,7 @@ func (s *Storage) Unlock(ctx context.Context, name string) error {
 	if k == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.locks.patience())
+	ctx, cancel := context.WithTimeout(ctx, s.locks.nextUnlockTimeout())
 	defer cancel()
 	err := k.Unlock(ctx)
 	if err != nil {
@@ -71,8 +71,8 @@ func (s *Storage) Unlock(ctx context.Context, name string) error {
 	return err
 }
 
-// patience returns the timeout for the next unlock.
-func (h *held) patience() time.Duration {
+// nextUnlockTimeout returns the timeout for the next unlock.
+func (h *held) nextUnlockTimeout() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.stuckAt.IsZero() && time.Since(h.stuckAt) < recent {
@@ -100,7 +100,8 @@ func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Durati
 	return nil
 }
 
-// state reports whether this node still holds the named lock. If the lock was lost, state returns it as lost.
+// state reports whether this node still holds the named lock. If the node held the lock but has lost it, state also
+// returns the lost lock.
 func (h *held) state(name string) (lost *raftstorage.Lock, live bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// authorities keeps nodes that start together from each creating a CA of the same name. Caddy loads the CA of `tls
-// internal` without a lock and creates it if it is missing. It stores four values, ending with the intermediate key. So
-// the first node to find no CA holds a lock until that key is stored.
+// authorities prevents nodes that start together from creating different CAs with the same name. Caddy creates the CA
+// for `tls internal` if it is missing, without taking a lock. So the first node to find no CA takes a lock here. It
+// holds the lock until Caddy has stored the intermediate key, the last of the CA's four files.
 type authorities struct {
 	mu     sync.Mutex
 	making map[string]*raftstorage.Lock // locks of the CAs that this node is creating, by CA directory
@@ -33,8 +33,8 @@ func authorityOf(name string) (dir string, ok bool) {
 	return dir, strings.HasPrefix(dir, "pki/authorities/") && strings.Count(dir, "/") == 2
 }
 
-// isBeginning reports whether name is a certificate whose absence makes Caddy create CA files.
-func isBeginning(name string) bool {
+// isCACertificate reports whether name is a CA certificate. If Caddy does not find such a certificate, it creates one.
+func isCACertificate(name string) bool {
 	base := path.Base(name)
 	return base == "root.crt" || base == "intermediate.crt"
 }
@@ -50,13 +50,13 @@ func isKey(name string) bool {
 // node has created the file. If a certificate is still missing, it keeps the lock while this node creates the CA.
 func (s *Storage) begin(ctx context.Context, name string) (made bool, err error) {
 	dir, ok := authorityOf(name)
-	if !ok || !isBeginning(name) && !isKey(name) || s.authorities.has(dir) {
+	if !ok || !isCACertificate(name) && !isKey(name) || s.authorities.has(dir) {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, leaderTimeout, errors.New("timed out"))
 	defer cancel()
 	var k *raftstorage.Lock
-	err = patiently(ctx, func() (err error) { // the cluster may still be bootstrapping
+	err = retryTransient(ctx, func() (err error) { // the cluster may still be bootstrapping
 		k, err = s.node.Lock(ctx, LockPrefix+dir)
 		return err
 	})

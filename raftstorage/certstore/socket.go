@@ -18,12 +18,12 @@ const SocketName = "dgate.sock"
 // maxSocketPath is the portable limit on the length of a socket path.
 const maxSocketPath = 100
 
-// atSocket passes the socket's path to use. If the path is too long for a socket, it passes a shorter alias under
-// /proc/self/fd.
-func atSocket(dir string, use func(path string) error) error {
+// atSocket calls fn with the path of the socket in dir. If the path is too long for a socket, fn gets a shorter alias
+// under /proc/self/fd.
+func atSocket(dir string, fn func(path string) error) error {
 	path := filepath.Join(dir, SocketName)
 	if len(path) <= maxSocketPath {
-		return use(path)
+		return fn(path)
 	}
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("the path %s is too long for a socket: it must have at most %d bytes", path, maxSocketPath)
@@ -33,7 +33,7 @@ func atSocket(dir string, use func(path string) error) error {
 		return err
 	}
 	short := filepath.Join("/proc/self/fd", strconv.Itoa(int(opened.Fd())), SocketName)
-	return errors.Join(use(short), opened.Close())
+	return errors.Join(fn(short), opened.Close())
 }
 
 // listen creates the socket. An existing one is stale, because the caller has the store open exclusively.

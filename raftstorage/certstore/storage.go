@@ -41,7 +41,8 @@ const (
 )
 
 const (
-	// recent is the period after a local write in which a lookup that finds nothing is retried after a barrier.
+	// recent is how long after a local write other nodes are assumed to be writing too. During that time, a lookup that
+	// finds nothing is retried after a read barrier.
 	recent = 5 * time.Second
 	// checkTimeout is the timeout of a read barrier, and of a ping to the serving process.
 	checkTimeout = 2 * time.Second
@@ -86,12 +87,12 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	}
 	store := func() error { return s.store(ctx, name, value) }
 	switch {
-	case isProbe(name): // certmagic abandons the order if this fails
-		err = patiently(ctx, store)
+	case isProbe(name): // keep retrying, because certmagic abandons the order if its storage test fails
+		err = retryTransient(ctx, store)
 	case strings.HasPrefix(name, "certificates/"):
-		waiting, cancel := context.WithTimeout(ctx, patience)
+		waiting, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		err = patiently(waiting, store)
+		err = retryTransient(waiting, store)
 	default:
 		err = store()
 	}
@@ -161,7 +162,8 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 		return nil, notExist("load", name)
 	}
 	challenge := isChallenge(name)
-	if challenge { // a stale token is worse than none
+	// For a challenge, catch up before the first read, because the local state may hold an outdated token.
+	if challenge {
 		s.fresh.check(ctx, name)
 	}
 	rec, found, err := s.get(name)
@@ -308,17 +310,18 @@ var (
 )
 
 const (
-	// patience is how long storing a certificate is retried; one that is not stored must be ordered again.
-	patience = time.Minute
+	// storeTimeout is how long Store keeps trying to save a certificate. If it gives up, the certificate must be
+	// ordered again.
+	storeTimeout = time.Minute
 	// pause is the delay between attempts, each of which has already waited for a leader.
 	pause = 200 * time.Millisecond
 )
 
-// patiently retries transient errors until ctx is done.
-func patiently(ctx context.Context, try func() error) error {
+// retryTransient retries transient errors until ctx is done.
+func retryTransient(ctx context.Context, try func() error) error {
 	for {
 		err := try()
-		if !passing(err) {
+		if !isTransient(err) {
 			return err
 		}
 		select {
@@ -329,7 +332,7 @@ func patiently(ctx context.Context, try func() error) error {
 	}
 }
 
-// passing reports whether err is transient, such as a missing leader.
-func passing(err error) bool {
+// isTransient reports whether err is transient, such as a missing leader.
+func isTransient(err error) bool {
 	return resource.Passes(err) && !errors.Is(err, raftstorage.ErrClosed)
 }

@@ -13,7 +13,7 @@ import (
 // client sends RPCs to the cluster ports of other nodes. It keeps one connection per address.
 type client struct {
 	port *Port
-	http *http.Transport // settings only; we pool the connections ourselves
+	http *http.Transport // used only to create connections, which are pooled in conns
 
 	mu    sync.Mutex
 	conns map[string]*link // by address
@@ -54,7 +54,8 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 	var begun atomic.Bool
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { begun.Store(true) }}
 	answer, err := l.conn.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
-	// On cancellation RoundTrip can return before the writing goroutine does, so begun is unreliable then.
+	// If no headers were written, the request was not sent. That is not certain for a canceled request, because
+	// RoundTrip can return while another goroutine is still writing.
 	if err != nil && !begun.Load() && r.Context().Err() == nil {
 		c.drop(r.URL.Host, l)
 		err = &Error{Address: r.URL.Host, Err: err}
@@ -62,8 +63,9 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-// fewStreams is the number of concurrent requests that any connection allows, even before the peer's SETTINGS arrive.
-const fewStreams = 100
+// initialMaxStreams is the number of concurrent requests that any connection allows, even before the peer's SETTINGS
+// arrive.
+const initialMaxStreams = 100
 
 // reserve returns a connection that has capacity for a request, or a busy one on which the request will queue. The
 // error is an *Error.
@@ -78,7 +80,7 @@ func (c *client) reserve(ctx context.Context, address string) (*link, error) {
 		if l.err != nil {
 			return nil, l.err
 		}
-		if l.conn.Reserve() == nil || l.conn.Err() == nil && l.conn.InFlight() >= fewStreams {
+		if l.conn.Reserve() == nil || l.conn.Err() == nil && l.conn.InFlight() >= initialMaxStreams {
 			return l, nil
 		}
 		c.drop(address, l) // the connection is closed, or will close after its last request

@@ -14,16 +14,16 @@ import (
 type conn struct {
 	net.Conn // the TLS connection once the handshake is done
 
-	port     *Port
-	raw      net.Conn
-	peer     verified
-	protocol string
-	layer    *layer // nil for RPC connections
-	from     netip.Addr
-	shaking  bool // counted in port.handshakes; guarded by port.mu
-	counted  bool // counted in port.accepted; guarded by port.mu
-	settled  bool // the handshake is done, so peer is set; guarded by port.mu
-	once     sync.Once
+	port        *Port
+	raw         net.Conn
+	peer        verified
+	protocol    string
+	layer       *layer // nil for RPC connections
+	from        netip.Addr
+	handshaking bool // counted in port.handshakes; guarded by port.mu
+	counted     bool // counted in port.accepted; guarded by port.mu
+	settled     bool // the handshake is done, so peer is set; guarded by port.mu
+	once        sync.Once
 }
 
 // Close closes the raw connection, because sending close_notify to a peer that is not reading would block for seconds.
@@ -52,8 +52,9 @@ func newSteady(c *conn, stall time.Duration, serve bool) *steady {
 	return &steady{conn: c, stall: stall, serve: serve}
 }
 
-// Read applies the stall timeout on the serving side, from the first byte of a request until the response; raft reads
-// the next request only after it has responded. On the other side raft's own deadline applies.
+// Read applies the stall timeout while the serving side is in the middle of a request. A request lasts from its first
+// byte until the response is written, because raft handles one request at a time. The dialing side uses raft's own
+// deadline instead.
 func (s *steady) Read(b []byte) (int, error) {
 	if s.serve {
 		s.mu.Lock()

@@ -103,7 +103,7 @@ func (c *Credentials) holds(v verified) bool {
 	return c.trust.holds(v)
 }
 
-// tell makes the ports recheck their connections. The caller holds c.mu, which the recheck does not need.
+// tell makes each port recheck its connections against t, in the background. The caller holds c.mu.
 func (c *Credentials) tell(t *trust) {
 	for p := range c.ports {
 		p.start(func() { p.recheck(t) })
@@ -153,7 +153,7 @@ func (c *Credentials) config(peerIs x509.ExtKeyUsage, protocols []string, who *v
 		NextProtos: protocols,
 		Time:       c.now,
 		ServerName: dnsName,
-		// No resumption: a session could outlive the trust in a secret.
+		// Disable TLS session resumption, which could admit a peer whose secret is no longer trusted.
 		SessionTicketsDisabled: true,
 		ClientAuth:             tls.RequireAnyClientCert,
 		InsecureSkipVerify:     true, //nolint:gosec // VerifyConnection verifies the peer

@@ -41,7 +41,7 @@ func (p *Port) connect(ctx context.Context, address, protocol string, l *layer) 
 	}
 	if err := c.greet(ctx, secure); err != nil {
 		c.Close() //nolint:errcheck // already failing
-		return nil, dialling(err)
+		return nil, classifyOutbound(err)
 	}
 	p.mu.Lock()
 	c.settled = true

@@ -47,7 +47,8 @@ const (
 	reasonUs          = "refused by the peer"
 )
 
-// refusal is the reason that a connection was rejected. The message in the text field refers to the peer as "it".
+// refusal is the error for a rejected connection. Its message does not name the peer, so callers add the peer's
+// address.
 type refusal struct {
 	reason string
 	text   string
@@ -62,8 +63,8 @@ func errChanged() error {
 func (r *refusal) Error() string { return r.text }
 func (r *refusal) Unwrap() error { return r.err }
 
-// accepting classifies a failed inbound handshake.
-func accepting(err error) *refusal {
+// classifyInbound classifies a failed inbound handshake.
+func classifyInbound(err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
 	}
@@ -88,8 +89,8 @@ func accepting(err error) *refusal {
 	return &refusal{reasonOther, text, err}
 }
 
-// dialling classifies a failed outbound handshake.
-func dialling(err error) error {
+// classifyOutbound classifies a failed outbound handshake.
+func classifyOutbound(err error) error {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
 	}

@@ -82,7 +82,7 @@ func (c *Credentials) reread(now time.Time) {
 	if err != nil && (c.problem == nil || c.problem.Error() != err.Error()) {
 		for p := range c.ports {
 			p.start(func() {
-				p.complain(nil, &refusal{reasonFiles, "failed to reload changed certificates; keeping the previous ones", err})
+				p.logRejection(nil, &refusal{reasonFiles, "failed to reload changed certificates; keeping the previous ones", err})
 			})
 		}
 	}

@@ -82,14 +82,16 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 	chains, err := leaf.Verify(options)
 	switch {
 	case err != nil:
-		if expired(err) { // Verify checks expiry first, which can hide an unknown CA
+		// Verify checks expiry first, which can hide an unknown CA. Verify again at a time when the certificate was
+		// valid.
+		if expired(err) {
 			options.CurrentTime = leaf.NotAfter
 			if _, other := leaf.Verify(options); other != nil {
 				err = other
 			}
 		}
 		return verified{}, t.explain(leaf, err, now)
-	case !forBoth(leaf):
+	case !allowsServerAndClient(leaf):
 		return verified{}, &refusal{reason: reasonCertificate, text: "its certificate must be for server authentication and client authentication"}
 	}
 	cluster, serverID := named(leaf)
@@ -116,8 +118,8 @@ func ends(chains [][]*x509.Certificate) []string {
 	return roots
 }
 
-// forBoth reports whether cert allows both server and client authentication. Every node needs both.
-func forBoth(cert *x509.Certificate) bool {
+// allowsServerAndClient reports whether cert allows both server and client authentication. Every node needs both.
+func allowsServerAndClient(cert *x509.Certificate) bool {
 	has := func(usage x509.ExtKeyUsage) bool {
 		return slices.Contains(cert.ExtKeyUsage, usage) || slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageAny)
 	}

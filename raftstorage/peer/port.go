@@ -74,12 +74,12 @@ const (
 
 // Port is a node's cluster port.
 type Port struct {
-	cred       *Credentials
-	options    Options
-	listener   net.Listener
-	server     *server
-	client     *client
-	complaints complaints
+	cred         *Credentials
+	options      Options
+	listener     net.Listener
+	server       *server
+	client       *client
+	rejectionLog rejectionLog
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -172,12 +172,13 @@ func (p *Port) Close() error {
 	return err
 }
 
-// recheck closes the connections of peers that are no longer trusted. New requests use new connections, so that they
-// are not cut off when a peer stops trusting this node's previous certificate.
+// recheck closes the connections of peers that are no longer trusted. It also moves new requests to new connections.
+// The existing connections use this node's previous certificate, so peers will close them when they stop trusting it.
 func (p *Port) recheck(t *trust) {
 	p.client.renew()
 	p.closeConns(func(c *conn) bool {
-		ours := !c.counted && c.layer == nil // outbound RPC; closes after its last request
+		// Skip outbound RPC connections, which renew closes after their last request.
+		ours := !c.counted && c.layer == nil
 		return c.settled && !ours && !t.holds(c.peer)
 	})
 }
@@ -203,7 +204,7 @@ func (p *Port) acceptLoop() {
 			if p.ctx.Err() != nil {
 				return
 			}
-			p.complain(nil, &refusal{reasonOther, "failed to accept a connection", err})
+			p.logRejection(nil, &refusal{reasonOther, "failed to accept a connection", err})
 			select {
 			case <-time.After(acceptPause):
 			case <-p.ctx.Done():
@@ -214,7 +215,7 @@ func (p *Port) acceptLoop() {
 		c, err := p.admit(raw)
 		if err != nil {
 			raw.Close() //nolint:errcheck // best effort
-			p.complain(raw, err)
+			p.logRejection(raw, err)
 			continue
 		}
 		p.wg.Go(func() { p.receive(c) })
@@ -243,7 +244,7 @@ func (p *Port) admit(raw net.Conn) (*conn, error) {
 	if c.from.IsValid() {
 		p.perIP[c.from]++
 	}
-	c.shaking = true
+	c.handshaking = true
 	p.conns[c] = struct{}{}
 	return c, nil
 }
@@ -256,7 +257,7 @@ func (p *Port) receive(c *conn) {
 	}
 	c.Close() //nolint:errcheck // best effort
 	if p.ctx.Err() == nil {
-		p.complain(c.raw, err)
+		p.logRejection(c.raw, err)
 	}
 }
 
@@ -269,16 +270,16 @@ func (p *Port) welcome(c *conn) error {
 	defer cancel()
 	secure := tls.Server(c.raw, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
-		return accepting(err)
+		return classifyInbound(err)
 	}
 	c.Conn, c.protocol = secure, secure.ConnectionState().NegotiatedProtocol
 	deadline, _ := ctx.Deadline()
 	if err := c.SetDeadline(deadline); err != nil {
-		return accepting(err)
+		return classifyInbound(err)
 	}
 	answer, deliver, err := p.settle(c)
 	if _, writeErr := c.Write([]byte{byte(answer)}); writeErr != nil && err == nil {
-		return accepting(writeErr)
+		return classifyInbound(writeErr)
 	}
 	if err != nil {
 		return err
@@ -287,7 +288,7 @@ func (p *Port) welcome(c *conn) error {
 		return errChanged()
 	}
 	if err := c.SetDeadline(time.Time{}); err != nil {
-		return accepting(err)
+		return classifyInbound(err)
 	}
 	if !deliver(c) {
 		return net.ErrClosed
@@ -336,8 +337,8 @@ func (p *Port) deliverRaft(c *conn) bool {
 
 // endHandshake removes c from the count of handshakes in progress. The caller holds p.mu.
 func (p *Port) endHandshake(c *conn) {
-	if c.shaking {
-		c.shaking = false
+	if c.handshaking {
+		c.handshaking = false
 		p.handshakes--
 	}
 }

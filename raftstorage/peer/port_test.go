@@ -269,7 +269,7 @@ func TestServerLog(t *testing.T) {
 
 // TestComplaints: nodes call several times a second, and the log says every 10 s what is wrong with them.
 func TestComplaints(t *testing.T) {
-	var c complaints
+	var c rejectionLog
 	began := time.Now()
 	var logged, skipped int
 	for i := range 100 {

@@ -81,7 +81,7 @@ func newServer(p *Port) *server {
 	p.wg.Go(func() {
 		err := s.http.Serve(s.feed)
 		if p.ctx.Err() == nil && !errors.Is(err, http.ErrServerClosed) {
-			p.complain(nil, err)
+			p.logRejection(nil, err)
 		}
 		s.serving.Wait()
 	})
@@ -116,12 +116,13 @@ func (s *server) close() {
 // serverLog is the error log of net/http, which reports handler panics, for example.
 type serverLog Port
 
-// lostCaller is what net/http logs when a peer is cut off. It is dropped, because the cluster logs that more clearly.
-const lostCaller = "timeout waiting for PING response"
+// pingTimeoutMessage is what net/http logs when a peer is cut off. It is dropped, because the cluster logs that more
+// clearly.
+const pingTimeoutMessage = "timeout waiting for PING response"
 
 func (l *serverLog) Write(b []byte) (int, error) {
-	if text := strings.TrimSpace(string(b)); text != lostCaller {
-		(*Port)(l).complain(nil, errors.New(text))
+	if text := strings.TrimSpace(string(b)); text != pingTimeoutMessage {
+		(*Port)(l).logRejection(nil, errors.New(text))
 	}
 	return len(b), nil
 }

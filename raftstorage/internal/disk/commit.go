@@ -21,8 +21,8 @@ const CommitFile = "commit-index"
 // disks write it atomically.
 const commitSize = 12
 
-// CommitIndex durably records how much of the log is committed, which raft keeps only in memory. It is overwritten in
-// place with one sync, where a bbolt transaction takes two. A nil CommitIndex records nothing.
+// CommitIndex durably records raft's commit index, which raft itself keeps only in memory. It uses its own file because
+// overwriting a file takes one sync, whereas a bbolt transaction takes two. A nil CommitIndex records nothing.
 type CommitIndex struct {
 	path string
 

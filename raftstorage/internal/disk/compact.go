@@ -18,8 +18,8 @@ const (
 	compactTx   = 4 << 20   // bytes per transaction while copying
 )
 
-// wasteful reports whether a file is worth compacting.
-func wasteful(r boltfile.Report, size int64) bool { return r.Size > size && r.Used < r.Size/2 }
+// worthCompacting reports whether a file is worth compacting.
+func worthCompacting(r boltfile.Report, size int64) bool { return r.Size > size && r.Used < r.Size/2 }
 
 // compactLog rewrites raft.db and returns the old database, still open. Its file lock keeps other processes out, so the
 // caller must close it only after opening the new file.

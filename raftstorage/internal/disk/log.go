@@ -71,7 +71,7 @@ func OpenLog(d Dir) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if wasteful(report, d.CompactSize) {
+	if worthCompacting(report, d.CompactSize) {
 		old, err := compactLog(d)
 		switch {
 		case state.NoSpace(err):
@@ -79,7 +79,9 @@ func OpenLog(d Dir) (*Log, error) {
 		case err != nil:
 			return nil, err
 		default:
-			defer old.Close() // the old file was only read, and the new file is locked before this runs
+			// Keep the old file locked until the new one is open. The old file was only read, so a Close error is
+			// harmless.
+			defer old.Close()
 		}
 	}
 	opened, err := openBolt(d, report.Size == 0)

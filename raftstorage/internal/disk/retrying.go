@@ -30,9 +30,9 @@ type Options struct {
 // NewRetryingStore returns a store for one run of raft.
 func NewRetryingStore(o Options) *RetryingStore { return &RetryingStore{Options: o} }
 
-// RetryingStore wraps raft's log and stable stores. Raft panics when it cannot save its term or read an entry, in goroutines
-// where the panic cannot be recovered, which would crash the process. So while raft runs, a failed operation is logged
-// and retried until it succeeds or the store is closed. Meanwhile the status reports the failure and proposals are
+// RetryingStore wraps raft's log and stable stores to keep storage errors from crashing the process. Raft panics in its
+// own goroutines when it cannot save its term or read an entry. So while raft runs, a failed operation is logged and
+// retried until it succeeds or the store is closed. Meanwhile the status reports the failure and proposals are
 // rejected.
 type RetryingStore struct {
 	Options
@@ -43,7 +43,7 @@ type RetryingStore struct {
 
 	mu       sync.Mutex
 	failures []failure
-	broken   context.CancelCauseFunc // called on failures if set; see WhileWorking
+	broken   context.CancelCauseFunc // cancels the context of WhileWorking; may be nil
 }
 
 // failure is an operation that is currently failing.
@@ -90,7 +90,7 @@ func (s *RetryingStore) WhileWorking(ctx context.Context) (context.Context, cont
 func (s *RetryingStore) Stalled() error {
 	s.mu.Lock()
 	for _, f := range s.failures {
-		if time.Since(f.since) > s.Stall/failsSooner {
+		if time.Since(f.since) > s.Stall/failureStallDivisor {
 			s.mu.Unlock()
 			return fmt.Errorf("the storage of this server fails: %s: %w", f.what, f.err)
 		}
@@ -107,8 +107,9 @@ func (s *RetryingStore) Stalled() error {
 	return nil
 }
 
-// failsSooner divides Stall to give the timeout for a failing disk.
-const failsSooner = 8
+// failureStallDivisor shortens the timeout for a disk that returns errors. Such a disk counts as stalled after
+// Options.Stall divided by this value.
+const failureStallDivisor = 8
 
 // Note records that the named operation failed with err. A nil err records that the operation works again.
 func (s *RetryingStore) Note(what string, err error) {
@@ -233,7 +234,7 @@ func (s *RetryingStore) StoreLogs(entries []*raft.Log) error {
 	return err
 }
 
-// DeleteRange implements raft.LogStore. Its errors are harmless to raft.
+// DeleteRange implements raft.LogStore. It is not retried, because raft handles its errors without panicking.
 func (s *RetryingStore) DeleteRange(first, last uint64) error {
 	return Safely(func() error { return s.Logs.DeleteRange(first, last) })
 }
@@ -246,8 +247,9 @@ func (s *RetryingStore) Set(key, value []byte) error {
 	)
 }
 
-// save skips the write if the value is unchanged: raft saves its term at every start, and a sole voter always votes for
-// itself. A retry always writes, because after a failed write a readable value may not be durable.
+// save writes a value to the stable store unless the value is unchanged. That is common: raft saves its term at every
+// start, and a sole voter always votes for itself. A retry always writes, because a value that can be read back after a
+// failed write may not be durable.
 func (s *RetryingStore) save(same func() bool, write func() error) error {
 	tried := false
 	return s.call("write raft state", func() error {

@@ -18,7 +18,8 @@ type Host interface {
 	Cluster() (id string, member bool)
 	// Call calls one of [Methods] on another server. A rejection has the code conflict.
 	Call(ctx context.Context, address, method string, in, out any) error
-	// Begin bootstraps the proposed cluster on this server, inside [Pledge.Begin]. It may do so asynchronously.
+	// Begin bootstraps the proposed cluster on this server, possibly asynchronously. The implementation must do that
+	// work in a callback passed to [Pledge.Begin].
 	Begin(Proposal) error
 }
 
@@ -39,10 +40,10 @@ type Sight struct {
 	Listed  int      // how many servers the join list has, this one included
 }
 
-// patience is the number of failed rounds after which a proposal is withdrawn.
-const patience = 4
+// maxFailedRounds is the number of failed rounds after which a proposal is withdrawn.
+const maxFailedRounds = 4
 
-// fate is the status of a proposal.
+// fate is the status of a proposal to form a cluster.
 type fate struct {
 	// State is open, gone or formed.
 	State string `json:"state"`
@@ -118,7 +119,7 @@ func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) 
 		}
 		missing = append(missing, fmt.Sprintf("%s: %v", server.ID, err))
 		if resource.CodeOf(err) == resource.Conflict {
-			f.failed = patience
+			f.failed = maxFailedRounds
 		}
 	}
 	if len(missing) == 0 {
@@ -129,15 +130,16 @@ func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) 
 	if ctx.Err() != nil {
 		return why, nil // this server is stopping or restarting, so the round does not count as failed
 	}
-	if f.failed++; f.failed < patience {
+	if f.failed++; f.failed < maxFailedRounds {
 		return why, nil
 	}
 	f.failed = 0
 	return why, f.withdraw(ctx, p)
 }
 
-// withdraw permanently abandons our proposal and releases the servers that promised. A server that misses the message
-// finds out when it next polls; see ask. A proposal that is already being bootstrapped cannot be withdrawn.
+// withdraw permanently abandons this server's proposal, and releases the other servers from their promises to join. A
+// server that misses the message finds out when it next polls; see [Bootstrapper.ask]. A proposal cannot be withdrawn
+// once its bootstrap has begun.
 func (f *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
 	if err := f.pledge.release(p.Cluster); err != nil {
 		return err
@@ -151,7 +153,8 @@ func (f *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
 	return nil
 }
 
-// ask checks whether the proposal that we promised is still open, and drops the promise if it was withdrawn.
+// ask polls the proposer of the cluster that this server has promised to join. If the proposal was withdrawn, the
+// promise is dropped.
 func (f *Bootstrapper) ask(ctx context.Context, p Proposal, waiting []Server) (string, error) {
 	proposer, _ := p.find(p.Proposer)
 	for _, w := range waiting {
@@ -181,13 +184,13 @@ const (
 // Methods returns the RPC names that [Bootstrapper.Answer] handles. Their body is a [Proposal].
 func Methods() []string { return []string{methodPromise, methodRelease, methodFate} }
 
-// Answer handles a request from the server with the ID from.
-func (f *Bootstrapper) Answer(method, from string, p Proposal) (any, error) {
+// Answer handles a bootstrap RPC from the server identified by senderID.
+func (f *Bootstrapper) Answer(method, senderID string, p Proposal) (any, error) {
 	switch {
 	case method == methodFate:
 		return f.fateOf(p)
-	case from != p.Proposer:
-		return nil, resource.Errorf(resource.Unauthorized, "server %s claims to be server %s", from, p.Proposer)
+	case senderID != p.Proposer:
+		return nil, resource.Errorf(resource.Unauthorized, "server %s claims to be server %s", senderID, p.Proposer)
 	case method == methodRelease:
 		return struct{}{}, f.pledge.release(p.Cluster)
 	}
@@ -202,7 +205,7 @@ func (f *Bootstrapper) agree(asked Proposal) error {
 	bound := f.pledge.Bound(id)
 	switch {
 	case member && bound == asked.Cluster:
-		return nil // a late request for the cluster that we are in
+		return nil // a delayed request: this server has already joined the proposed cluster
 	case member:
 		return resource.Errorf(resource.Conflict, "this server is in cluster %s", bound)
 	case !ok:
@@ -216,8 +219,9 @@ func (f *Bootstrapper) agree(asked Proposal) error {
 	return f.pledge.promise(asked)
 }
 
-// fateOf returns the status of our own proposal. It reads the promise before the cluster ID, because the promise is
-// deleted once the cluster exists.
+// fateOf returns the status of this server's own proposal. The promise is deleted once the cluster exists, so fateOf
+// must read the promise before the cluster ID. In the opposite order, it could find neither and report a formed cluster
+// as withdrawn.
 func (f *Bootstrapper) fateOf(asked Proposal) (fate, error) {
 	held := f.pledge.Promises().Promised
 	if self, _ := f.host.Self(); asked.Proposer != self.ID {

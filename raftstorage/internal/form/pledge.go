@@ -106,8 +106,8 @@ func (p *Pledge) Promises() Promises {
 	return p.promises
 }
 
-// Bound returns the cluster that this server is in or has promised to join, or "". id is the cluster ID in its state,
-// which a pending recovery overrides.
+// Bound returns the ID of the cluster that this server is in or has promised to join, or "". The caller passes the
+// cluster ID from the server's state. The new ID of a pending recovery takes precedence over it.
 func (p *Pledge) Bound(id string) string {
 	v := p.Promises()
 	return cmp.Or(v.Recovering, id, v.Cluster())

@@ -26,7 +26,7 @@ func (l *Manager) settle(ctx context.Context, s *session) {
 				return
 			}
 			s.resolve(attempt)
-		} else if time.Since(d.since) > l.timing.TTL { // before the TTL has passed, the attempt may still be applied
+		} else if time.Since(d.since) > l.timing.TTL { // wait one TTL before giving up, as the attempt may still be applied
 			s.resolve(attempt)
 		}
 	}

@@ -31,7 +31,7 @@ func (l *Manager) Watch(stop <-chan struct{}) {
 // the version conditions fail and nothing changes. Failures are retried at the next tick.
 func (l *Manager) expire(now time.Time) {
 	calls, stored := l.group.Calls(), map[string]sighting{}
-	ops, err := l.endings(func(rec state.Record, data sessionData) bool {
+	ops, err := l.endSessionOps(func(rec state.Record, data sessionData) bool {
 		seen := l.seen[rec.Key.Name]
 		if seen.version != rec.Version {
 			seen = sighting{rec.Version, now}

@@ -14,7 +14,8 @@ import (
 type lastRun struct {
 	Slot   string `json:"slot"`
 	Server string `json:"server"`
-	// Claim is a random ID of the Once call. After a lost response, it tells the caller whether it won the slot.
+	// Claim is a random ID of the Once call that wrote the record. If the response to the write is lost, the caller
+	// compares this ID to learn whether it should run the job.
 	Claim string `json:"claim"`
 }
 

@@ -41,10 +41,12 @@ type Lock struct {
 	unlocked bool
 }
 
-// Context is canceled when the lock is released or lost. It is lost when the leader has been unreachable for 18 s,
-// which is 2 s before others can take it, or when the store is closed. The clock stops while a machine is suspended: on
-// resume the context can last for the rest of the 18 s, even if others have held the lock for hours. Protect work that
-// must not happen twice with [Lock.Fence], not with this context.
+// Context is canceled when the lock is released or lost. The lock is lost when the store is closed, or when the leader
+// has been unreachable for 18 s. Other nodes can take the lock 2 s after that timeout.
+//
+// The timer stops while a machine is suspended. After a resume, the context can stay active for up to 18 s, even if
+// another node has held the lock for hours. Protect work that must not happen twice with [Lock.Fence], not with this
+// context.
 func (k *Lock) Context() context.Context { return k.ctx }
 
 // Fence returns an operation that makes a command fail with the code precondition_failed unless k is still held.
@@ -75,7 +77,7 @@ func (k *Lock) Unlock(ctx context.Context) error {
 	return err
 }
 
-// leave drops k's use of its session, and lets the next waiter on this node try to acquire the lock.
+// leave releases k's reference to its session, and lets the next waiter on this node try to acquire the lock.
 func (k *Lock) leave() {
 	k.left.Do(func() {
 		k.session.leave()
@@ -91,7 +93,7 @@ type holder struct {
 }
 
 func holderOf(rec state.Record) (h holder) {
-	_ = json.Unmarshal(rec.Data, &h) // an unknown newer format yields no holder
+	_ = json.Unmarshal(rec.Data, &h) // a record in an unknown format yields the zero holder
 	return h
 }
 
@@ -215,8 +217,8 @@ func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, 
 	return nil, false, err
 }
 
-// put proposes the lock record. The proposal continues after ctx is done, because it may still succeed; the lock is
-// then released.
+// put proposes the lock record. If ctx is done first, the proposal continues in the background. If it then succeeds,
+// the lock is released again.
 func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.Op) (state.Outcome, error) {
 	type answer struct {
 		outcome state.Outcome

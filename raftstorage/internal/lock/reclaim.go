@@ -12,7 +12,7 @@ import (
 func (l *Manager) Reclaim() {
 	earlier := map[string]bool{}
 	server := l.server()
-	if _, err := l.endings(func(rec state.Record, data sessionData) bool {
+	if _, err := l.endSessionOps(func(rec state.Record, data sessionData) bool {
 		if data.Server == server {
 			earlier[rec.Key.Name] = true
 		}
@@ -22,7 +22,7 @@ func (l *Manager) Reclaim() {
 	}
 	l.start(func() {
 		for {
-			ops, err := l.endings(func(rec state.Record, _ sessionData) bool { return earlier[rec.Key.Name] })
+			ops, err := l.endSessionOps(func(rec state.Record, _ sessionData) bool { return earlier[rec.Key.Name] })
 			if err != nil || len(ops) == 0 {
 				return
 			}
@@ -44,13 +44,13 @@ func (l *Manager) Reclaim() {
 	})
 }
 
-// leftBehind returns the operations that end all stored sessions of a server.
-func (l *Manager) leftBehind(server string) (ops []state.Op, err error) {
-	return l.endings(func(_ state.Record, data sessionData) bool { return data.Server == server })
+// endServerSessionOps returns the operations that end all stored sessions of a server.
+func (l *Manager) endServerSessionOps(server string) (ops []state.Op, err error) {
+	return l.endSessionOps(func(_ state.Record, data sessionData) bool { return data.Server == server })
 }
 
-// endings returns the operations that end the selected sessions and delete their locks.
-func (l *Manager) endings(which func(state.Record, sessionData) bool) (ops []state.Op, err error) {
+// endSessionOps returns the operations that end the selected sessions and delete their locks.
+func (l *Manager) endSessionOps(which func(state.Record, sessionData) bool) (ops []state.Op, err error) {
 	err = l.group.Database().View(func(r *state.Reader) error {
 		ended := map[string]bool{}
 		for rec, err := range r.List(state.Session, "") {

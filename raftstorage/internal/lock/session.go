@@ -17,7 +17,7 @@ import (
 // Timing holds the session durations. Each is measured on one process's monotonic clock, never on the wall clock.
 type Timing struct {
 	TTL    time.Duration // how long the leader keeps a session that is not renewed
-	Margin time.Duration // how long before the TTL ends a node considers its own session lost
+	Margin time.Duration // a node considers its session lost this long before the TTL ends
 	Idle   time.Duration // how long a session without locks stays open
 	Poll   time.Duration // how often a waiter rereads the lock
 	Tick   time.Duration // how often the leader checks for expired sessions
@@ -44,8 +44,8 @@ type Group interface {
 	Database() *state.DB
 	// Leads reports whether this node is the leader, which alone expires sessions.
 	Leads() bool
-	// Calls reports whether sessions must also be renewed with KeepAlive, for level 1 members. KeepAlive fails with the
-	// code not_found if the session has ended.
+	// Calls reports whether sessions must also be renewed with KeepAlive, which members at feature level 1 require.
+	// KeepAlive fails with the code not_found if the session has ended.
 	Calls() bool
 	KeepAlive(ctx context.Context, session string) error
 }
@@ -70,7 +70,7 @@ type Manager struct {
 	seen map[string]sighting // sessions of all nodes; used only by Watch
 }
 
-// New returns a Manager. server returns this node's ID, and gone is the error returned after Close.
+// New returns a Manager. The server function returns this node's ID. After Close, operations fail with the given error.
 func New(group Group, server func() string, timing Timing, gone error) *Manager {
 	l := &Manager{group: group, server: server, timing: timing, gone: gone, queues: map[string][]*ticket{}, seen: map[string]sighting{}}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
@@ -174,7 +174,7 @@ func (l *Manager) begin() (*session, error) {
 	key := resource.Key{Kind: state.Session, Name: server + "-" + hex.EncodeToString(nonce[:])}
 	put := state.Op{Key: key, Data: data, If: state.Condition{Mode: state.Absent}}
 	for {
-		ops, err := l.leftBehind(server)
+		ops, err := l.endServerSessionOps(server)
 		if err != nil {
 			return nil, err
 		}
@@ -193,12 +193,12 @@ func (l *Manager) begin() (*session, error) {
 	}
 }
 
-// began creates the in-memory session for a stored record. The TTL counts from sent, the time when the record was
+// began creates the in-memory session for a stored record. The TTL starts at proposedAt, the time when the record was
 // proposed.
-func (l *Manager) began(key resource.Key, sent time.Time) *session {
+func (l *Manager) began(key resource.Key, proposedAt time.Time) *session {
 	s := &session{key: key, beats: 1, unused: time.Now(), live: map[string]bool{}, doubtful: map[string]doubt{}}
 	s.ctx, s.end = context.WithCancelCause(l.ctx)
-	s.overdue = time.AfterFunc(time.Until(sent.Add(l.timing.TTL-l.timing.Margin)), func() { s.end(errSessionOverdue) })
+	s.overdue = time.AfterFunc(time.Until(proposedAt.Add(l.timing.TTL-l.timing.Margin)), func() { s.end(errSessionOverdue) })
 	return s
 }
 

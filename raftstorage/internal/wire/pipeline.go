@@ -20,20 +20,20 @@ type pipeline struct {
 
 func newPipeline(of raft.AppendPipeline, t *Transport, id raft.ServerID, target raft.ServerAddress) *pipeline {
 	p := &pipeline{AppendPipeline: of, t: t, id: id, target: target, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
-	go p.forward() // exits at the latest when raft closes the pipeline, which raft always does
+	go p.forward() // exits once raft closes the pipeline, if not earlier
 	return p
 }
 
 // forward passes responses on to raft, and closes the underlying pipeline after a failed response. Raft stops reading
-// responses at that point, but may be blocked in a send. Without the close, raft would never replicate to that server
-// again, and could not shut down.
+// responses after a failure, so a concurrent send could block forever. That would stop replication to the server and
+// keep raft from shutting down. Closing the pipeline unblocks the send.
 func (p *pipeline) forward() {
 	for {
 		select {
 		case answer := <-p.AppendPipeline.Consumer():
 			err := answer.Error()
 			failed := err != nil || !answer.Response().Success
-			p.t.rooms.learn(p.id, bytesOf(answer.Request()), err)
+			p.t.sizeLimits.adjust(p.id, bytesOf(answer.Request()), err)
 			select {
 			case p.answers <- answer:
 			case <-p.closed:
@@ -71,15 +71,15 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if err := p.t.stalled(); err != nil {
 		return nil, err
 	}
-	// An address change is noticed only when the connection breaks. Returning an error for it here would cause a data
-	// race: raft would read the server's address for a log message while its main goroutine writes the new address.
-	if _, err := p.t.to(p.id, p.target); err != nil {
+	// Keep using this connection until it breaks, even if the server's address has changed. Failing on an address
+	// change would cause a data race in raft, which would log the address while its main goroutine updates it.
+	if _, err := p.t.dialTarget(p.id, p.target); err != nil {
 		return nil, err
 	}
-	sent := shorten(args, p.t.rooms.of(p.id))
+	sent := shorten(args, p.t.sizeLimits.of(p.id))
 	future, err := p.AppendPipeline.AppendEntries(args, resp)
 	if err != nil {
-		p.t.rooms.learn(p.id, sent, err)
+		p.t.sizeLimits.adjust(p.id, sent, err)
 	}
 	return future, err
 }

@@ -12,9 +12,11 @@ import (
 )
 
 // A raft connection starts with the caller's cluster ID and the target's server ID, each prefixed with a length byte.
-// Raft's own messages carry neither. An address may now belong to another cluster, such as a recovered one, whose
-// leader would overwrite our log if its term is higher. Or it may belong to another server, such as one that lost its
-// data and started over, which must not vote or acknowledge entries as its predecessor.
+// Raft's own messages carry neither, which is unsafe when an address is reused.
+//
+// The cluster ID keeps the leader of another cluster, such as a recovered one, from overwriting our log. The server ID
+// protects against a server that lost its data and restarted at the same address. That server must not vote or
+// acknowledge entries under its old ID.
 const maxClusterID = 64
 
 // joinTarget encodes the target's server ID into its address.
@@ -70,19 +72,19 @@ func (l *ownCluster) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &introduced{Conn: conn, layer: l}, nil
+	return &checkedConn{Conn: conn, layer: l}, nil
 }
 
-// introduced is an inbound connection that checks the cluster ID and target server ID on its first Read. It is not safe
-// for concurrent use.
-type introduced struct {
+// checkedConn is an inbound connection that checks the cluster ID and target server ID on its first Read. It is not
+// safe for concurrent use.
+type checkedConn struct {
 	net.Conn
 	layer *ownCluster
 	done  bool
 }
 
 // Read implements net.Conn.
-func (c *introduced) Read(b []byte) (int, error) {
+func (c *checkedConn) Read(b []byte) (int, error) {
 	if !c.done {
 		if err := c.introduce(); err != nil {
 			return 0, err
@@ -92,7 +94,7 @@ func (c *introduced) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-func (c *introduced) introduce() error {
+func (c *checkedConn) introduce() error {
 	theirs, err := c.readID(maxClusterID)
 	if err != nil {
 		return err
@@ -107,13 +109,14 @@ func (c *introduced) introduce() error {
 		return err
 	}
 	if server != string(c.layer.self()) {
-		return io.EOF // raft does not log EOF; the caller correctly sees its target as down
+		// The caller wants a server that is no longer at this address. Return io.EOF, which raft does not log.
+		return io.EOF
 	}
 	return nil
 }
 
 // readID reads a length-prefixed ID.
-func (c *introduced) readID(limit byte) (string, error) {
+func (c *checkedConn) readID(limit byte) (string, error) {
 	var size [1]byte
 	if _, err := io.ReadFull(c.Conn, size[:]); err != nil {
 		return "", err

@@ -22,15 +22,15 @@ const (
 // enough for slow links, and stops sending entries, heartbeats and pre-votes while this node's disk is stalled.
 type Transport struct {
 	*raft.NetworkTransport
-	addresses *Addresses
-	self      raft.ServerID
-	starting  func()
-	stalled   func() error               // why this node must not lead, or nil
-	link      func(address string) error // simulates network partitions in tests
-	sending   chan struct{}
-	returns   returns
-	rooms     rooms
-	done      <-chan struct{} // closed when raft stops
+	addresses        *Addresses
+	self             raft.ServerID
+	starting         func()
+	stalled          func() error               // why this node must not lead, or nil
+	link             func(address string) error // simulates network partitions in tests
+	sending          chan struct{}
+	heartbeatWaiters heartbeatWaiters
+	sizeLimits       sizeLimits
+	done             <-chan struct{} // closed when raft stops
 }
 
 // Options configure a [Transport].
@@ -92,18 +92,18 @@ func (a *Addresses) Set(id raft.ServerID, address raft.ServerAddress) {
 	a.known[id] = address
 }
 
-// Of returns a server's last reported address. If the server has reported none, Of returns its second argument.
-func (a *Addresses) Of(id raft.ServerID, otherwise raft.ServerAddress) raft.ServerAddress {
+// Of returns a server's last reported address, or fallback if the server has reported none.
+func (a *Addresses) Of(id raft.ServerID, fallback raft.ServerAddress) raft.ServerAddress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if address, ok := a.known[id]; ok {
 		return address
 	}
-	return otherwise
+	return fallback
 }
 
-// to returns the dial target for a server: its ID and current address.
-func (t *Transport) to(id raft.ServerID, target raft.ServerAddress) (raft.ServerAddress, error) {
+// dialTarget returns the dial target for a server: its ID and current address.
+func (t *Transport) dialTarget(id raft.ServerID, target raft.ServerAddress) (raft.ServerAddress, error) {
 	_, target = splitTarget(target)
 	target = t.addresses.Of(id, target)
 	if t.link != nil {
@@ -127,9 +127,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	switch {
 	case isHeartbeat(args):
 		if err == nil {
-			t.returns.heard(id)
+			t.heartbeatWaiters.notify(id)
 		}
-	case err != nil && t.returns.await(id, t.done):
+	case err != nil && t.heartbeatWaiters.await(id, t.done):
 		return t.Append(id, target, args, resp)
 	}
 	return err
@@ -140,19 +140,19 @@ func (t *Transport) Append(id raft.ServerID, target raft.ServerAddress, args *ra
 	if err := t.stalled(); err != nil {
 		return err
 	}
-	target, err := t.to(id, target)
+	target, err := t.dialTarget(id, target)
 	if err != nil {
 		return err
 	}
-	sent := shorten(args, t.rooms.of(id))
+	sent := shorten(args, t.sizeLimits.of(id))
 	err = t.NetworkTransport.AppendEntries(id, target, args, resp)
-	t.rooms.learn(id, sent, err)
+	t.sizeLimits.adjust(id, sent, err)
 	return err
 }
 
 // AppendEntriesPipeline implements raft.Transport.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
-	target, err := t.to(id, target)
+	target, err := t.dialTarget(id, target)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +165,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	target, err := t.to(id, target)
+	target, err := t.dialTarget(id, target)
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	if err := t.stalled(); err != nil {
 		return err
 	}
-	target, err := t.to(id, target)
+	target, err := t.dialTarget(id, target)
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 
 // TimeoutNow implements raft.Transport.
 func (t *Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	target, err := t.to(id, target)
+	target, err := t.dialTarget(id, target)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	default:
 		return errSending
 	}
-	target, err := t.to(id, target)
+	target, err := t.dialTarget(id, target)
 	if err != nil {
 		return err
 	}

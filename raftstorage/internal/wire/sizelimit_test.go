@@ -34,29 +34,29 @@ func TestShorten(t *testing.T) {
 	}
 }
 
-// TestRoom sends over a link that becomes slow, and quick again.
-func TestRoom(t *testing.T) {
+// TestSizeLimits sends over a link that becomes slow, and quick again.
+func TestSizeLimits(t *testing.T) {
 	t.Parallel()
-	var r rooms
+	var r sizeLimits
 	slow := fmt.Errorf("write: %w", os.ErrDeadlineExceeded)
-	r.learn("a", 0, slow) // a heartbeat
-	r.learn("a", maxAppendBytes, errors.New("connection refused"))
+	r.adjust("a", 0, slow) // a heartbeat
+	r.adjust("a", maxAppendBytes, errors.New("connection refused"))
 	if got := r.of("a"); got != maxAppendBytes {
 		t.Errorf("%d bytes, though no request was too large", got)
 	}
 	for want := maxAppendBytes / 2; want >= minAppendBytes; want /= 2 {
-		r.learn("a", r.of("a"), slow)
+		r.adjust("a", r.of("a"), slow)
 		if got := r.of("a"); got != want {
 			t.Errorf("%d bytes, want %d", got, want)
 		}
 	}
-	r.learn("a", minAppendBytes, errors.New("msgpack encode error: write tcp: i/o timeout"))
+	r.adjust("a", minAppendBytes, errors.New("msgpack encode error: write tcp: i/o timeout"))
 	if got := r.of("a"); got != minAppendBytes || r.of("b") != maxAppendBytes {
 		t.Errorf("%d bytes, and %d for another", got, r.of("b"))
 	}
-	r.learn("a", 10, nil) // says nothing about large ones
+	r.adjust("a", 10, nil) // says nothing about large ones
 	for want := 2 * minAppendBytes; want <= maxAppendBytes; want *= 2 {
-		r.learn("a", r.of("a"), nil)
+		r.adjust("a", r.of("a"), nil)
 		if got := r.of("a"); got != want {
 			t.Errorf("%d bytes, want %d again", got, want)
 		}

@@ -9,11 +9,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// complainEvery is the minimum interval between log messages with the same reason.
-const complainEvery = 10 * time.Second
+// rejectionLogInterval is the minimum interval between log messages with the same reason.
+const rejectionLogInterval = 10 * time.Second
 
-// complaints rate-limits logs about rejected connections.
-type complaints struct {
+// rejectionLog rate-limits logs about rejected connections.
+type rejectionLog struct {
 	mu sync.Mutex
 	by map[string]*complaint
 }
@@ -24,14 +24,14 @@ type complaint struct {
 }
 
 // due reports whether to log now, and how often reason was suppressed since it was last logged.
-func (c *complaints) due(reason string, now time.Time) (skipped int, ok bool) {
+func (c *rejectionLog) due(reason string, now time.Time) (skipped int, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.by == nil {
 		c.by = map[string]*complaint{}
 	}
 	before := c.by[reason]
-	if before != nil && now.Sub(before.at) < complainEvery {
+	if before != nil && now.Sub(before.at) < rejectionLogInterval {
 		before.skipped++
 		return 0, false
 	}
@@ -42,14 +42,14 @@ func (c *complaints) due(reason string, now time.Time) (skipped int, ok bool) {
 	return skipped, true
 }
 
-// complain logs a rejected connection, or an error of the port if from is nil.
-func (p *Port) complain(from net.Conn, err error) {
+// logRejection logs a rejected connection, or an error of the port if from is nil.
+func (p *Port) logRejection(from net.Conn, err error) {
 	reason := reasonOther
 	r, known := errors.AsType[*refusal](err)
 	if known {
 		reason = r.reason
 	}
-	skipped, ok := p.complaints.due(reason, time.Now())
+	skipped, ok := p.rejectionLog.due(reason, time.Now())
 	if !ok {
 		return
 	}

@@ -7,19 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// returnWait bounds how long one request waits for a server that cannot be reached.
-const returnWait = 30 * time.Second
+// heartbeatWait bounds how long one request waits for a server that cannot be reached.
+const heartbeatWait = 30 * time.Second
 
-// The returns type holds back entries for an unreachable server until the server responds to a heartbeat. Raft's own
-// retries back off to ten seconds, so a restarted server would serve stale data for that long despite hearing from its
-// leader.
-type returns struct {
+// heartbeatWaiters lets a failed AppendEntries call wait until its server responds to a heartbeat again, so that
+// replication resumes immediately. Raft's own retries back off for up to ten seconds. A restarted server would serve
+// stale data for that long.
+type heartbeatWaiters struct {
 	mu      sync.Mutex
 	waiting map[raft.ServerID]chan struct{} // closed when the server responds
 }
 
-// heard records a successful heartbeat.
-func (r *returns) heard(id raft.ServerID) {
+// notify wakes the calls that are waiting for a server. It is called after each successful heartbeat.
+func (r *heartbeatWaiters) notify(id raft.ServerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if back := r.waiting[id]; back != nil {
@@ -29,7 +29,7 @@ func (r *returns) heard(id raft.ServerID) {
 }
 
 // await waits for a successful heartbeat. It returns false on timeout or when done is closed.
-func (r *returns) await(id raft.ServerID, done <-chan struct{}) bool {
+func (r *heartbeatWaiters) await(id raft.ServerID, done <-chan struct{}) bool {
 	r.mu.Lock()
 	back := r.waiting[id]
 	if back == nil {
@@ -40,7 +40,7 @@ func (r *returns) await(id raft.ServerID, done <-chan struct{}) bool {
 		r.waiting[id] = back
 	}
 	r.mu.Unlock()
-	bound := time.NewTimer(returnWait)
+	bound := time.NewTimer(heartbeatWait)
 	defer bound.Stop()
 	select {
 	case <-back:

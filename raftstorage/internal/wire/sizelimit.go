@@ -16,14 +16,15 @@ const (
 	minAppendBytes = 256 << 10
 )
 
-// rooms tracks the request size limit per server. On a slow link a full-size request would time out on every retry.
-type rooms struct {
+// sizeLimits tracks the request size limit per server. On a slow link a full-size request would time out on every
+// retry.
+type sizeLimits struct {
 	mu    sync.Mutex
 	bytes map[raft.ServerID]int // servers that are not listed have the limit maxAppendBytes
 }
 
 // of returns the limit for a server.
-func (r *rooms) of(id raft.ServerID) int {
+func (r *sizeLimits) of(id raft.ServerID) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n, ok := r.bytes[id]; ok {
@@ -32,10 +33,10 @@ func (r *rooms) of(id raft.ServerID) int {
 	return maxAppendBytes
 }
 
-// learn adjusts a server's size limit after a request. A timeout halves the limit. A successful request that used more
+// adjust adjusts a server's size limit after a request. A timeout halves the limit. A successful request that used more
 // than half of the limit doubles it.
-func (r *rooms) learn(id raft.ServerID, sent int, err error) {
-	slow := sent > 0 && tookTooLong(err)
+func (r *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
+	slow := sent > 0 && isTimeout(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now, bounded := r.bytes[id]
@@ -55,17 +56,17 @@ func (r *rooms) learn(id raft.ServerID, sent int, err error) {
 	}
 }
 
-// tookTooLong reports whether err is a connection timeout. Raft's encoder preserves only the error text.
-func tookTooLong(err error) bool {
+// isTimeout reports whether err is a connection timeout. Raft's encoder preserves only the error text.
+func isTimeout(err error) bool {
 	return err != nil && (errors.Is(err, os.ErrDeadlineExceeded) || strings.Contains(err.Error(), os.ErrDeadlineExceeded.Error()))
 }
 
-// shorten truncates args.Entries to fit in room bytes, but keeps at least one entry. It returns the size of the
-// remaining entries. Raft continues after the last entry sent.
-func shorten(args *raft.AppendEntriesRequest, room int) (size int) {
+// shorten truncates args.Entries to at most maxBytes, but keeps at least one entry. It returns the size of the entries
+// that it kept. Raft sends the others in later requests.
+func shorten(args *raft.AppendEntriesRequest, maxBytes int) (size int) {
 	for i, e := range args.Entries {
 		next := size + len(e.Data) + len(e.Extensions)
-		if next > room && i > 0 {
+		if next > maxBytes && i > 0 {
 			args.Entries = args.Entries[:i]
 			break
 		}
