@@ -9,14 +9,16 @@ import (
 // The limits of a call grow with the size of its input, so that a script whose work is linear in that size stays within
 // them.
 const (
-	// bytesPerCPU is the number of buffered body bytes that add one Limits.CPU to a call's CPU limit.
+	// bytesPerCPU scales the CPU limit with the body size. A call gets one extra Limits.CPU for every bytesPerCPU bytes
+	// that it buffers.
 	bytesPerCPU = 16 << 10
 	// heapPerByte is the increase in a call's heap limit for each byte of a large body.
 	heapPerByte = 64
 	// spareHeapPerByte is used instead of heapPerByte while the process has memory to spare. A script needs this much
 	// to copy a parsed body that consists of tiny objects.
 	spareHeapPerByte = 384
-	// chunksPerCPU is the number of stream chunks that add one Limits.CPU to the CPU limit. At most maxChunks count.
+	// chunksPerCPU scales the CPU limit with the length of a stream. A call gets one extra Limits.CPU for every
+	// chunksPerCPU chunks, up to maxChunks chunks.
 	chunksPerCPU = 100
 	maxChunks    = 30 * chunksPerCPU
 	// bytesPerChunk is the number of received bytes that count as one chunk. Counting reads would not be enough,
@@ -44,11 +46,12 @@ func (s *slot) heapLimit() uint64 {
 	return max(s.heap, s.heap+(size+mib-1)/mib*mib*perByte)
 }
 
-// arrayLimit returns how many elements one call of a built-in may touch. A JSON body can have one for every two bytes.
+// arrayLimit returns the maximum number of elements that one call of a built-in may process. The limit grows with the
+// buffered bodies, because JSON can encode an array element in two bytes.
 func (s *slot) arrayLimit() int64 { return max(maxArray, s.buffered.Load()/2) }
 
-// spareHeap returns the heap size below which the process has memory to spare: half of Go's memory limit, which Caddy
-// derives from the container or the machine. It is 0 if there is no limit to go by.
+// spareHeap returns the heap size below which the process has memory to spare. This is half of Go's memory limit, which
+// Caddy derives from the container or the machine. It returns 0 if no memory limit is set.
 func spareHeap() uint64 {
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		return uint64(limit / 2)

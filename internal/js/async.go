@@ -11,23 +11,25 @@ import (
 
 var errTimers = errors.New("too many timers")
 
-// maxAsync is the most operations that a call may have pending. Each has a goroutine.
+// maxAsync limits the number of pending asynchronous operations per call, because each operation uses a goroutine.
 const maxAsync = 1000
 
 var errAsync = &RangeError{fmt.Sprintf("more than %d concurrent operations: await some of them first", maxAsync)}
 
-// Async runs work on a new goroutine with the call's context and returns a promise. When work returns, the promise is
-// fulfilled on the event loop with convert(v), or rejected with the error; a panic in work also rejects it. If the call
-// ends first, the context is canceled and the VM retired. A rejection has the source position of the call to Async.
-// If the call already has too many pending operations, the promise is rejected at once.
+// Async runs work on a new goroutine with the call's context and returns a promise. If work succeeds, its result is
+// passed to convert on the event loop, and the converted value fulfills the promise. If work returns an error or
+// panics, the promise is rejected. The rejection carries the script position from which Async was called.
+//
+// If the call ends before work returns, the context is canceled and the VM is not reused. If the call already has too
+// many pending operations, the promise is rejected immediately.
 func Async[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) goja.Value {
 	p, _ := Cancelable(vm, work, convert)
 	return p
 }
 
-// Cancelable is like [Async] for work that the script can cancel. To cancel, stop the work and call the returned
-// function; the VM can then be reused even if the call ends before work returns. A non-nil reason rejects the promise
-// immediately.
+// Cancelable is like [Async], but for work that the script can cancel. To cancel, the caller stops the work and calls
+// the returned function. The VM can then be reused even if the call ends before work returns. Passing a non-nil reason
+// also rejects the promise immediately.
 func Cancelable[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) (_ goja.Value, canceled func(reason goja.Value)) {
 	p, resolve, reject := vm.NewPromise()
 	if vm.loop.pending >= maxAsync {
@@ -71,8 +73,9 @@ func recovered[T any](ctx context.Context, work func(context.Context) (T, error)
 	return work(ctx)
 }
 
-// NewPromise returns a promise and its resolving functions, which must be called on the event loop with a non-nil
-// value. Unlike those of goja.Runtime.NewPromise, they return no error: an interrupt during a reaction fails the call.
+// NewPromise returns a promise and its resolve and reject functions. These functions must be called on the event loop
+// with a non-nil value. Unlike goja's versions, they return no error. If the script is interrupted in a promise
+// callback, the running call fails instead.
 func (vm *VM) NewPromise() (promise goja.Value, resolve, reject func(goja.Value)) {
 	p, res, rej := vm.rt.NewPromise()
 	return vm.rt.ToValue(p), vm.settler(res), vm.settler(rej)
@@ -130,7 +133,7 @@ func (vm *VM) Work(size int, fn func()) {
 // protect calls fn and converts an exception or panic to an error.
 func (vm *VM) protect(fn func()) (err error) {
 	defer func() {
-		if x := recover(); x != nil { // interrupts and overflows pass through Try
+		if x := recover(); x != nil { // Try does not catch interrupts or stack overflows
 			err = panicError(x)
 		}
 	}()
@@ -140,10 +143,15 @@ func (vm *VM) protect(fn func()) (err error) {
 	return nil
 }
 
-// Error converts err to a JavaScript error object. A TypeError, SyntaxError or RangeError becomes an instance of that
-// class, an exception of this VM becomes the thrown object, and an error with a method Object(*VM) *goja.Object becomes
-// that method's result. Anything else becomes an Error. If err has a method Name() string, it supplies the object's
-// name. If the call later fails with the object, the cause of that failure is err.
+// Error converts err to a JavaScript error object:
+//
+//   - A [TypeError], [SyntaxError] or [RangeError] becomes an instance of that JavaScript class.
+//   - An exception from this VM becomes the object that was thrown.
+//   - An error with the method Object(*VM) *goja.Object becomes the result of that method.
+//   - Any other error becomes a plain Error.
+//
+// If err has the method Name() string, that method supplies the object's name. If the object later causes the call to
+// fail, the call's error wraps err.
 func (vm *VM) Error(err error) *goja.Object {
 	var (
 		te    *TypeError

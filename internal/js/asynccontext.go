@@ -2,13 +2,16 @@ package js
 
 import "github.com/dop251/goja"
 
-// asyncContext propagates a value from the running script to the promise reactions and timers that the script
-// registers. A VM has no asyncContext until [VM.SetAsyncContext] is first called.
+// asyncContext is the basis of AsyncLocalStorage. It propagates a value from the running script to the promise
+// reactions and timers that the script registers. It is created by the first call of [VM.SetAsyncContext].
 //
-// goja reports reactions to the [asyncTracker]. It does not report the jobs that call the then method of a thenable,
-// which is where query builders do their work. To cover those jobs, each change of the value adds a marker to the job
-// queue: a no-op reaction that carries the value. An unreported job inherits the value of the preceding marker. Running
-// a marker queues another with a nil value, so no value remains set once the queue is empty.
+// goja notifies the [asyncTracker] of promise reactions, but not of the jobs that call a thenable's then method. Those
+// jobs need the value too, because libraries such as query builders do their work in that method. So whenever the value
+// changes, a marker is added to the job queue. A marker is a no-op reaction that carries the new value. A job that goja
+// does not report inherits the value of the preceding marker.
+//
+// When a marker runs, it queues another marker with a nil value. This ensures that the value is cleared once the queue
+// is empty.
 type asyncContext struct {
 	current goja.Value // value of the running script
 	queued  goja.Value // value of the marker that was queued last
@@ -21,9 +24,11 @@ func newAsyncContext(vm *VM) *asyncContext {
 	settled, resolve, _ := vm.NewPromise()
 	resolve(goja.Undefined())
 	promise := settled.ToObject(vm.rt)
-	// With constructor undefined, the then method runs no user code.
+	// Promise.prototype.then looks up the promise's constructor. Set it to undefined, so that the lookup cannot run
+	// user code.
 	vm.Must(promise.DefineDataProperty("constructor", goja.Undefined(), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
-	// A goja.Callable would run the queue on return, which must not happen between two jobs.
+	// Call the Go function directly. A goja.Callable would drain the job queue when it returns, which must not happen
+	// between two jobs.
 	then, ok := promise.Get("then").Export().(func(goja.FunctionCall) goja.Value)
 	if !ok {
 		vm.ThrowType("Promise.prototype.then is not a function")
@@ -68,9 +73,9 @@ func (vm *VM) SetAsyncContext(v goja.Value) {
 	vm.context.enter(v)
 }
 
-// asyncTracker distinguishes continuations of the running call from those of an earlier one, which run when a script
-// saves a resolve function and calls it in a later request. goja requests a token whenever a reaction is registered and
-// passes it back when the reaction runs.
+// asyncTracker records which call registered each promise reaction. A reaction can run during a later call if the
+// script saves a resolve function and calls it in another request. goja asks the tracker for a token when a reaction is
+// registered, and passes the token back when the reaction runs.
 type asyncTracker VM
 
 // callToken records the call that registered a promise reaction, and the [asyncContext] value at that time. Tokens are

@@ -56,7 +56,7 @@ func (vm *VM) numeric(v goja.Value) goja.Value {
 	return v.ToNumber()
 }
 
-// shift checks and returns the right operand of a shift.
+// shift returns the right operand of a shift operator, after checking that it cannot produce an oversized BigInt.
 func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if isObject(v) { // defer the check, because the left operand must be converted first

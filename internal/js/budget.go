@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// smallBody is the number of body bytes that a call may buffer without reserving them in the budget. Limits.VMs
-	// bounds the total across calls.
+	// smallBody is the number of body bytes that a call may buffer without a reservation in the memory budget. The
+	// total of these bytes is still bounded, because Limits.VMs limits the number of concurrent calls.
 	smallBody = 64 << 10
 	// maxQueueWait is the longest time that a call waits for other calls to release a resource.
 	maxQueueWait = 10 * time.Second
@@ -26,11 +26,12 @@ var (
 	errNoTurn   = &LimitError{Kind: Busy, Message: "timed out waiting for a processor: all are busy with the large bodies of other requests"}
 )
 
-// budget bounds the bytes of bodies that running calls hold.
+// budget limits the total size of the bodies that running calls hold in memory.
 //
-// Bytes are counted as they arrive, so a slow sender reserves nothing that it has not sent. Such partial
-// reservations may fill half of the budget. Beyond that, a call queues for a full reservation of Limits.Body, after
-// which it never waits again. Readers therefore cannot deadlock.
+// A call normally reserves bytes as they arrive, so a slow sender cannot reserve memory for data that it has not sent.
+// These partial reservations may use up to half of the budget. Once that half is used, a call must instead wait for a
+// full reservation, which covers Limits.Body. A call with a full reservation never waits again, so calls cannot
+// deadlock with partly read bodies.
 type budget struct {
 	capacity int64
 	full     int64 // size of a full reservation
@@ -100,8 +101,8 @@ func (vm *VM) BodiesFor(size int64) *Bodies {
 	return vm.Bodies()
 }
 
-// Buffered counts n bytes that are already in memory as a body of the running call. It must be called on the VM's
-// goroutine, and may block.
+// Buffered adds n bytes that are already in memory to the running call's total of buffered bodies. It must be called on
+// the VM's goroutine, and may block.
 func (vm *VM) Buffered(n int) {
 	b := vm.Bodies()
 	vm.Blocking(func() { b.Add(n) })
@@ -130,8 +131,8 @@ func (r *bufferedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Add counts n more bytes until the call ends, and waits if the budget is used up. If the wait is too long, the call
-// fails with kind Busy, which the script cannot catch.
+// Add reserves n more bytes until the call ends. It waits if the budget is exhausted. If the wait times out, the call
+// fails with a [Busy] error, which the script cannot catch.
 func (b *Bodies) Add(n int) {
 	size := min(b.size.Add(int64(n)), max(b.budget.full, smallBody))
 	if size <= smallBody {
@@ -191,12 +192,12 @@ func (b *Bodies) release() {
 	b.budget.bytes.Release(b.reserved)
 }
 
-// admit is called before a script receives the result of Go work. It raises the call's limits in proportion to the
-// buffered bodies. If a large body has grown, admit also waits for a permit from Engine.turns. There is one permit per
-// processor: parsed bodies are many times larger than their text, and more concurrency would only use more memory. The
-// slot must be marked as running.
+// admit raises the call's limits in proportion to its buffered bodies. It is called before a script receives the result
+// of Go work, while the VM's slot is marked as running.
 //
-// If the call's context has ended after that wait, admit interrupts the script and returns false.
+// If a large body has grown, admit also waits for a permit from Engine.turns. There is one permit per processor. Parsed
+// bodies are many times larger than their text, so more concurrency would only use more memory. If the call's context
+// is done after the wait, admit interrupts the script and returns false.
 func (vm *VM) admit() bool {
 	b := vm.bodies
 	if b == nil {

@@ -59,7 +59,7 @@ func integer(v goja.Value) int64 {
 
 // ArrayBuffer returns an ArrayBuffer backed by b. The script takes ownership of b, which is not copied.
 func (vm *VM) ArrayBuffer(b []byte) goja.Value {
-	vm.rt.Get("ArrayBuffer") // installs the capped constructor
+	vm.rt.Get("ArrayBuffer") // the lookup installs the size-limited constructor
 	vm.capTransfer()
 	return vm.rt.ToValue(vm.rt.NewArrayBuffer(b))
 }

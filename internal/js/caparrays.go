@@ -7,7 +7,8 @@ import (
 	"github.com/dop251/goja"
 )
 
-// capJoin installs a join with a bounded result. length returns the receiver's length.
+// capJoin replaces the join method of o with a version that limits the size of its result. The length function returns
+// the number of elements in the method's receiver.
 func (vm *VM) capJoin(o *goja.Object, length func(*goja.Object) goja.Value) error {
 	return vm.method(o, "join", 1, func(call goja.FunctionCall) goja.Value {
 		this := call.This.ToObject(vm.rt)
@@ -61,7 +62,7 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 // checkElements throws if the receiver has too many elements.
 func (vm *VM) checkElements(name string, call *goja.FunctionCall) { vm.capLength(name, call.This) }
 
-// checkRaw throws if a template has too many parts.
+// checkRaw throws if the template passed to String.raw has too many parts.
 func (vm *VM) checkRaw(name string, call *goja.FunctionCall) {
 	if template, ok := call.Argument(0).(*goja.Object); ok {
 		vm.capLength(name, template.Get("raw"))

@@ -13,7 +13,7 @@ var bufferNames = []string{
 	"Int32Array", "Uint32Array", "Float16Array", "Float32Array", "Float64Array", "BigInt64Array", "BigUint64Array",
 }
 
-// newBuffer returns a factory for the named constructor, with a size limit.
+// newBuffer returns a function that creates a size-limited version of the named buffer constructor.
 func newBuffer(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value { return vm.capBuffer(name) }
 }
@@ -42,7 +42,7 @@ func (vm *VM) capBuffer(name string) goja.Value {
 	})
 }
 
-// cappedTransfer is the key in VM.Value that marks capTransfer as done.
+// cappedTransfer is the [VM.Value] key that records that capTransfer has run.
 type cappedTransfer struct{}
 
 // capTransfer bounds the size of the ArrayBuffer that transfer and transferToFixedLength create.
@@ -68,7 +68,8 @@ func (vm *VM) capTransfer() {
 // maxElements is the maximum length of a new typed array. Several built-ins allocate a key or a value per element.
 const maxElements = 32 << 20
 
-// capTypedArrays limits the methods that all typed arrays inherit from %TypedArray%, which has no global name.
+// capTypedArrays adds limits to the methods that all typed arrays inherit from %TypedArray%. That class has no global
+// name, so it is reached through the argument, which may be any typed array constructor.
 func (vm *VM) capTypedArrays(one *goja.Object) {
 	common := one.Get("prototype").(*goja.Object).Prototype()
 	if vm.typed {

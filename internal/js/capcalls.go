@@ -9,8 +9,9 @@ import (
 // maxArguments is the maximum length of an argument list that is passed as an array.
 const maxArguments = 1_000_000
 
-// arrayMethods lists the methods that visit every index below the receiver's length, even if the receiver is not an
-// array. Real arrays need no length check, because reading a hole checks for an interrupt.
+// arrayMethods lists the array methods that loop up to the receiver's length property. If the receiver is not an array,
+// its length must be checked first. Real arrays need no check, because the loop can be interrupted at each missing
+// element.
 var arrayMethods = map[string]bool{
 	"concat": true, "copyWithin": true, "every": true, "fill": true, "filter": true, "find": true, "findIndex": true,
 	"findLast": true, "findLastIndex": true, "flatMap": true, "forEach": true, "includes": true, "indexOf": true,

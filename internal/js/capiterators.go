@@ -2,15 +2,19 @@ package js
 
 import "github.com/dop251/goja"
 
-// Wrapping an iterator's next method with a checkpoint makes iteration interruptible, but also slower, because goja
-// then allocates a result per element. Most iterators need no wrapper: a dense array ends quickly, and the holes of a
-// sparse array already trigger a checkpoint. So next is wrapped only after a script creates an iterator that is very
-// long relative to its memory use.
+// A built-in that consumes an iterator can be interrupted only if the iterator's next method calls VM.checkpoint.
+// Wrapping that method slows down iteration, because goja then allocates a result object per element.
+//
+// Most iterators need no wrapper: a dense array ends quickly, and reading a hole in a sparse array already calls
+// VM.checkpoint. The wrapper is therefore installed only after a script creates an iterator that yields many elements
+// from little memory.
 
-// shortIteration is the most elements that a built-in may read from an iterator without a checkpoint.
+// shortIteration is the maximum number of elements that a built-in may read from an iterator without checking for an
+// interrupt.
 const shortIteration = 1 << 16
 
-// watchIterator adds a checkpoint to every step of an iterator, and of all others of its class.
+// watchIterator makes the iterator's next method check for interrupts. It changes the prototype, so it affects all
+// iterators of the same class.
 func (vm *VM) watchIterator(iterator goja.Value) {
 	obj, ok := iterator.(*goja.Object)
 	if !ok || obj.Prototype() == nil {
@@ -25,10 +29,10 @@ func (vm *VM) watchIterator(iterator goja.Value) {
 	})
 }
 
-// watchedIterators is the key in VM.Value that marks a prototype of iterators as watched.
+// watchedIterators is the [VM.Value] key that records that watchIterator has changed a prototype.
 type watchedIterators struct{ proto *goja.Object }
 
-// watchArrayIterators adds checkpoints to the iterators of arrays, array-like objects and typed arrays.
+// watchArrayIterators makes iteration over arrays, array-like objects and typed arrays interruptible.
 func (vm *VM) watchArrayIterators() {
 	list := vm.rt.NewArray()
 	if values, ok := goja.AssertFunction(orUndefined(list.GetSymbol(goja.SymIterator))); ok {
@@ -36,8 +40,8 @@ func (vm *VM) watchArrayIterators() {
 	}
 }
 
-// checkKeys adds checkpoints to array iterators if Array.prototype.keys may yield many keys. That iterator reads no
-// elements, so array holes do not trigger a checkpoint.
+// checkKeys makes array iterators interruptible if Array.prototype.keys may yield many keys. The usual interrupt check
+// at array holes does not apply, because this iterator never reads the elements.
 func (vm *VM) checkKeys(_ string, call *goja.FunctionCall) {
 	if obj, ok := call.This.(*goja.Object); !ok || !isPlainArray(obj) || obj.Get("length").ToInteger() > shortIteration {
 		vm.watchArrayIterators()
@@ -50,7 +54,7 @@ func isPlainArray(obj *goja.Object) bool {
 	return !proxy && obj.ClassName() == "Array"
 }
 
-// capStringIterator adds checkpoints to string iterators once a script iterates over a long string.
+// capStringIterator makes string iterators interruptible once a script iterates over a long string.
 func (vm *VM) capStringIterator(proto *goja.Object) error {
 	original := native(proto.GetSymbol(goja.SymIterator))
 	fn := vm.Func("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
@@ -64,8 +68,8 @@ func (vm *VM) capStringIterator(proto *goja.Object) error {
 	return proto.DefineDataPropertySymbol(goja.SymIterator, fn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 }
 
-// newIterator creates Iterator. Its concat and zip helpers iterate without running JavaScript, so they need
-// checkpoints.
+// newIterator creates the global Iterator. Iterator.concat and Iterator.zip loop without running JavaScript, so they
+// need explicit interrupt checks.
 func newIterator(vm *VM) goja.Value {
 	class := vm.builtin("Iterator")
 	for _, name := range [...]string{"concat", "zip", "zipKeyed"} {

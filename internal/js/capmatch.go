@@ -9,10 +9,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
 )
 
-// Every built-in that matches a regular expression calls its exec method, as ECMA-262 specifies: goja takes its fast
-// paths only while RegExp.prototype is unmodified.
+// Wrapping RegExp.prototype.exec is enough to limit all regular expression matching, because ECMA-262 requires the
+// other built-ins to call it. goja has fast paths that bypass exec, but it disables them once RegExp.prototype is
+// modified.
 
-// installMatching applies the match limits to exec.
+// installMatching wraps RegExp.prototype.exec to enforce the limits in matchlimit.go.
 func (vm *VM) installMatching() error {
 	proto := vm.regexPrototype()
 	match := vm.limitMatch(native(proto.Get("exec")))
@@ -44,8 +45,8 @@ func (vm *VM) installMatching() error {
 		proto.Delete("compile"))
 }
 
-// splitAt implements RegExp.prototype[Symbol.split] for an unmodified RegExp. Once exec is replaced, goja's version
-// tries every position and decodes the whole string each time.
+// splitAt implements RegExp.prototype[Symbol.split] for an unmodified RegExp. goja's version is too slow once exec has
+// been replaced: it tries to match at every position, and decodes the whole string each time.
 func (vm *VM) splitAt(exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall) goja.Value {
 	s := vm.toString(call.Argument(0))
 	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
@@ -115,7 +116,8 @@ func (vm *VM) checkPattern(v goja.Value) {
 
 func newRegExp(vm *VM) goja.Value { return vm.useRegExp() }
 
-// useRegExp creates the pattern-checking RegExp constructor on first use. goja's RegExp objects take 15 KiB per VM.
+// useRegExp returns a RegExp constructor that checks patterns before compiling them. The constructor is created on
+// first use, because goja's RegExp built-ins take 15 KiB per VM.
 func (vm *VM) useRegExp() *goja.Object {
 	if vm.regex == nil {
 		vm.regex = vm.capConstructor("RegExp", vm.translatePattern)

@@ -13,7 +13,8 @@ const (
 	// maxNormalized is the maximum length of a string to normalize. Unicode normalization takes a microsecond per
 	// character.
 	maxNormalized = 1 << 20
-	// maxArray is how many elements one call of a built-in may touch, unless slot.arrayLimit allows more.
+	// maxArray is the maximum number of elements that one call of a built-in may process. slot.arrayLimit raises it for
+	// large bodies.
 	maxArray = 5_000_000
 )
 
@@ -27,13 +28,14 @@ func tooLong(what string, n int) error {
 	return &RangeError{fmt.Sprintf("%s: result is longer than %d", what, n)}
 }
 
-// limit wraps a method so that check runs first. check may throw or modify the call.
+// limit wraps the named method of o so that the check function runs first. The check function may throw or modify the
+// arguments.
 func (vm *VM) limit(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	return vm.limited(o, name, int(fn.Get("length").ToInteger()), native(fn), check)
 }
 
-// limited defines a method that calls check and then original.
+// limited defines a method on o that runs the check function and then the original implementation.
 func (vm *VM) limited(o *goja.Object, name string, arity int, original func(goja.FunctionCall) goja.Value, check func(name string, call *goja.FunctionCall)) error {
 	return vm.method(o, name, arity, func(call goja.FunctionCall) goja.Value {
 		check(name, &call)
@@ -41,8 +43,9 @@ func (vm *VM) limited(o *goja.Object, name string, arity int, original func(goja
 	})
 }
 
-// limitDepth wraps a method to bound the nesting depth of all methods wrapped this way, even through indirect calls.
-// goja counts only JavaScript frames. check is as for limit, and may be nil.
+// limitDepth is like [VM.limit], but also limits recursion through the method. goja's own stack limit counts only
+// JavaScript frames. All wrapped methods share one depth counter, so indirect recursion is covered too. check may be
+// nil.
 func (vm *VM) limitDepth(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	original := native(fn)
@@ -59,7 +62,8 @@ func (vm *VM) limitDepth(o *goja.Object, name string, check func(name string, ca
 	})
 }
 
-// text converts v to a string. goja's ToString returns numbers, booleans and symbols unchanged.
+// text converts v to a goja.String. goja's ToString is not enough, because it returns numbers, booleans and symbols
+// unchanged.
 func (vm *VM) text(v goja.Value) goja.String {
 	v = v.ToString()
 	if s, ok := v.(goja.String); ok {
@@ -68,7 +72,7 @@ func (vm *VM) text(v goja.Value) goja.String {
 	return vm.rt.ToValue(v.String()).(goja.String)
 }
 
-// toString implements ECMA-262 ToString. Unlike text, it throws for a symbol.
+// toString implements ToString of ECMA-262. Unlike [VM.text], it throws for a symbol.
 func (vm *VM) toString(v goja.Value) goja.String {
 	v = v.ToString()
 	if _, ok := v.(*goja.Symbol); ok {

@@ -78,7 +78,7 @@ func (vm *VM) pad(method string, call goja.FunctionCall, start bool) goja.Value 
 	return s.Concat(fill)
 }
 
-// capReplace bounds the result of replace or replaceAll.
+// capReplace limits the length of the result of String.prototype.replace or replaceAll.
 func (vm *VM) capReplace(proto *goja.Object, name string) error {
 	original, _ := goja.AssertFunction(proto.Get(name))
 	return vm.method(proto, name, 2, func(call goja.FunctionCall) goja.Value {
@@ -87,7 +87,7 @@ func (vm *VM) capReplace(proto *goja.Object, name string) error {
 		}
 		s := vm.thisString(name, call)
 		if isObject(call.Argument(1)) {
-			vm.checkLength(name, s, maxArray) // all matches are found before the function is called
+			vm.checkLength(name, s, maxArray) // goja collects all matches before it calls the replacer function
 		}
 		if vm.replacedLength(name, original, s, call) > maxString {
 			vm.Throw(tooLong(name, maxString))
@@ -96,8 +96,9 @@ func (vm *VM) capReplace(proto *goja.Object, name string) error {
 	})
 }
 
-// delegates reports whether the receiver and the pattern of a string method are both objects. The pattern's
-// [Symbol.replace], [Symbol.split] or similar method may then get the receiver unconverted.
+// delegates reports whether a string method's receiver and pattern argument are both objects. In that case, the
+// receiver must not be converted to a string yet, because the method may pass it to a method of the pattern, such as
+// Symbol.replace.
 func delegates(call goja.FunctionCall) bool { return isObject(call.This) && isObject(call.Argument(0)) }
 
 // replacedLength returns an upper bound on the length of s.replace(pattern, replacement), or 0 if no check is needed. A
@@ -111,7 +112,7 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 	sides := strings.Count(template, "$`") + strings.Count(template, "$'")
 	groups := float64(strings.Count(template, "$") - sides)
 	length := float64(s.Length())
-	each := float64(with.Length()) + float64(sides)*length // per match, without its groups
+	each := float64(with.Length()) + float64(sides)*length // length of one replacement, excluding capture groups
 	if (length+1)*(each+groups*length)+length <= maxString {
 		return 0 // within the limit even if every position matches
 	}
@@ -130,7 +131,7 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 		for _, v := range match.Arguments {
 			if group, ok := v.(goja.String); ok {
 				longest = max(longest, group.Length())
-			} else if goja.IsNumber(v) { // the offset follows the groups
+			} else if goja.IsNumber(v) { // the match offset, which comes after the last capture group
 				break
 			}
 		}
@@ -138,7 +139,7 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 		return vm.rt.ToValue("")
 	})))
 	if last != nil {
-		vm.Must(pattern.Set("lastIndex", last)) // a sticky pattern has advanced
+		vm.Must(pattern.Set("lastIndex", last)) // undo the change that matching makes to a sticky pattern
 	}
 	return length
 }
@@ -154,20 +155,20 @@ func (vm *VM) subject(call *goja.FunctionCall) goja.String {
 	return s
 }
 
-// checkLength throws if s is longer than most.
-func (vm *VM) checkLength(name string, s goja.String, most int) {
+// checkLength throws if s is longer than limit.
+func (vm *VM) checkLength(name string, s goja.String, limit int) {
 	vm.checkpoint()
-	if s != nil && s.Length() > most {
-		vm.Throw(&RangeError{fmt.Sprintf("%s: the string is longer than %d", name, most)})
+	if s != nil && s.Length() > limit {
+		vm.Throw(&RangeError{fmt.Sprintf("%s: the string is longer than %d", name, limit)})
 	}
 }
 
-// checkNormalized checks the receiver of methods that normalize it.
+// checkNormalized throws if the receiver of a string method is too long for Unicode normalization.
 func (vm *VM) checkNormalized(name string, call *goja.FunctionCall) {
 	vm.checkLength(name, vm.subject(call), maxNormalized)
 }
 
-// checkSearch checks methods that take a regular expression or compile one from a string.
+// checkSearch applies size limits to the string methods that take a regular expression or a pattern string.
 func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 	if delegates(*call) {
 		return
@@ -212,7 +213,8 @@ func isObject(v goja.Value) bool {
 	return ok
 }
 
-// checkText throws if a string argument is too long for a function that treats its characters as properties.
+// checkText throws if a string argument is too long. It protects built-ins such as Object.keys, which treat each
+// character of a string as a property.
 func (vm *VM) checkText(name string, call *goja.FunctionCall) {
 	for _, v := range call.Arguments {
 		if obj, ok := v.(*goja.Object); ok && obj.ClassName() == "String" {
@@ -224,7 +226,8 @@ func (vm *VM) checkText(name string, call *goja.FunctionCall) {
 	}
 }
 
-// newEncode returns a factory for encodeURI or a similar function that expands its input, with a limit on the input.
+// newEncode returns a function that creates a limited version of encodeURI or a similar global. The input length is
+// limited because the output can be several times longer.
 func newEncode(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		original := native(vm.builtin(name))

@@ -9,16 +9,16 @@ import (
 // slice is the Go scheduler's time slice: how long a goroutine runs while others are runnable.
 const slice = 10 * time.Millisecond
 
-// epoch is a time before the first clock reading.
+// epoch is the origin of the watchdog's clock. It lies one tick in the past, so that no reading is zero.
 var epoch = time.Now().Add(-tick) //nolint:gochecknoglobals // it never changes
 
-// clocks is the watchdog's sample of the process at a tick.
+// clocks holds the clock and scheduler readings that the watchdog takes at each tick.
 type clocks struct {
 	real       time.Duration // wall time since epoch
 	cpu        time.Duration // CPU time that the process has used
 	processors int           // GOMAXPROCS
 	wanted     int           // running and runnable goroutines, excluding the watchdog's
-	turned     bool          // whether a scheduler round has completed; see watchdog.queue
+	roundDone  bool          // whether a scheduler round has completed; see watchdog.queue
 }
 
 func (w *watchdog) readClocks() clocks {
@@ -29,12 +29,12 @@ func (w *watchdog) readClocks() clocks {
 		cpu:        cpuTime(),
 		processors: runtime.GOMAXPROCS(0),
 		wanted:     int(wanted[0].Value.Uint64()+wanted[1].Value.Uint64()) - 1,
-		turned:     !w.queued.Load(),
+		roundDone:  !w.queued.Load(),
 	}
 }
 
-// queue yields the processor and clears w.queued when it is scheduled again. This detects the end of a scheduler round,
-// which is how long a preempted script waits.
+// queue yields the processor and clears w.queued when it runs again. The time in between is one scheduler round: about
+// as long as a preempted script waits for a processor.
 func (w *watchdog) queue() {
 	runtime.Gosched()
 	w.queued.Store(false)
@@ -54,7 +54,7 @@ func (w *watchdog) share(now clocks, scripts int) time.Duration {
 	wanted := max(now.wanted, scripts, 1)
 	had := passed
 	if wanted > now.processors {
-		if now.turned {
+		if now.roundDone {
 			w.left = slice
 		}
 		had = min(passed, w.left)

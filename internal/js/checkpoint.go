@@ -2,9 +2,10 @@ package js
 
 import "github.com/dop251/goja"
 
-// goja checks for interrupts only between instructions, so it cannot interrupt a loop in a native function: indexOf on
-// an array of length four billion visits every index. Such loops either read missing elements or step an iterator, and
-// both can be routed through a checkpoint.
+// goja checks for interrupts only between JavaScript instructions, so it cannot stop a loop inside a built-in. For
+// example, indexOf on a sparse array of length four billion visits every index. Such loops either read missing elements
+// or advance an iterator. This package intercepts both operations and calls VM.checkpoint, which checks for an
+// interrupt.
 
 // stopped is the panic value that unwinds a native function after an interrupt.
 type stopped struct{ stack []goja.StackFrame }

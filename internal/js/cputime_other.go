@@ -7,6 +7,6 @@ import (
 	"time"
 )
 
-// cpuTime approximates the process's CPU time, which is unavailable on this platform, by assuming that it uses all
-// processors.
+// cpuTime estimates the CPU time of the process, because this platform does not report it. The estimate assumes that
+// the process keeps all processors busy.
 func cpuTime() time.Duration { return time.Since(epoch) * time.Duration(runtime.GOMAXPROCS(0)) }

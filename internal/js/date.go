@@ -12,8 +12,8 @@ const (
 	maxTimeValue = 8.64e15 // the range of a Date, in milliseconds on either side of 1970
 )
 
-// newDate returns a factory for the Date constructor in a time zone. goja's own accepts invalid date strings, and
-// resolves local times around an offset transition by Go's rules.
+// newDate returns a function that creates the Date constructor for a time zone. It replaces goja's constructor, which
+// accepts invalid date strings and does not follow ECMA-262 around daylight saving transitions.
 func newDate(zone *time.Location) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		original := vm.builtin("Date")
@@ -43,7 +43,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			_ = vm.method(proto, name, 0, localePolyfill.method(vm, name))
 		}
 		if start, end := time.Unix(0, 0).In(zone).ZoneBounds(); start.IsZero() && end.IsZero() {
-			return class // with a fixed offset, goja's setters are right
+			return class // goja's setters are correct for a zone whose UTC offset never changes
 		}
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
 			set := native(made.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})

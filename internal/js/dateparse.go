@@ -13,11 +13,11 @@ import (
 const maxDateLength = 1024
 
 var (
-	// isoDate is the format of ECMA-262, in either case, and with an optional colon in the offset.
+	// isoDate matches the date format of ECMA-262 in lowercased input. The colon in the UTC offset is optional.
 	isoDate = regexp.MustCompile(`^(\d{4}|[+-]\d{6})(?:-(\d\d)(?:-(\d\d))?)?(?:t(\d\d):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(z|[+-]\d\d(?::?\d\d)?)?)?$`)
 	// dateToken matches one token of a non-ISO date: a time, a number, a word, a comment or a single character.
 	dateToken = regexp.MustCompile(`(?s)(\d+):(\d\d?)(?::(\d\d?)(?:\.(\d+))?)?|\d+|\pL+|\([^()]*(?:\([^()]*\)[^()]*)*\)|.`)
-	// dateOffset is an offset from UTC.
+	// dateOffset matches an offset from UTC.
 	dateOffset = regexp.MustCompile(`^([+-])(\d\d??)(?::?(\d\d))?\b`)
 )
 
@@ -29,8 +29,8 @@ type dateFields struct {
 	offset int  // in minutes
 }
 
-// parseDate implements Date.parse. Besides the ECMA-262 format, it accepts those that V8 does, such as HTTP and email
-// dates, "2021-04-18 10:00" and "4/18/2021 10:00 PM".
+// parseDate implements Date.parse. It accepts the ECMA-262 format and the additional formats of V8, such as HTTP and
+// email dates, "2021-04-18 10:00" and "4/18/2021 10:00 PM".
 func parseDate(s string, zone *time.Location) float64 {
 	if len(s) > maxDateLength {
 		return math.NaN()
@@ -57,7 +57,8 @@ func parseDate(s string, zone *time.Location) float64 {
 	return t
 }
 
-// dateNumber parses digits. It returns 0 for "", and on overflow a number that is out of range for every field.
+// dateNumber parses a string of digits. It returns 0 for "". On overflow, it returns a number that is too large for any
+// date field.
 func dateNumber(s string) int {
 	n, _ := strconv.ParseInt(s, 10, 24)
 	return int(n)

@@ -39,10 +39,11 @@ type Options struct {
 	Hooks []string
 	// Aliases map names in Hooks to alternative names. An alias is used only if the hook itself is absent.
 	Aliases map[string]string
-	// Members map names in Hooks to methods of the default export that can replace them. A member is used only if the
-	// hook and its alias are absent; see VM.Member.
+	// Members maps a hook name to a method of the default export that can serve as that hook. The method is used only
+	// if the module defines neither the hook nor its alias. See [VM.Member].
 	Members map[string]string
-	// Lenient lists the hooks for which a non-function value counts as absent instead of as an error.
+	// Lenient lists the hooks that are ignored if their value is not a function. For other hooks, such a value is an
+	// error.
 	Lenient []string
 	// Data names an export of the entry module that holds data instead of a hook; see Program.Data.
 	Data string
@@ -92,7 +93,8 @@ type Engine struct {
 	pools   []*Pool // pools that may have VMs
 }
 
-// maxPrograms bounds the cache of compiled programs. Pools keep those in use alive regardless.
+// maxPrograms limits the cache of compiled programs. A program that a pool uses stays in memory regardless of this
+// limit.
 const maxPrograms = 256
 
 // hookName is a hook's name and its alternatives.

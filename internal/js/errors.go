@@ -60,8 +60,8 @@ type Error struct {
 	Line, Column int
 	// Message is a one-line description.
 	Message string
-	// Stack is the stack of the exception with positions in the sources, or of
-	// the Go panic. It may be empty.
+	// Stack is the JavaScript stack trace with original source positions, or the Go stack trace of a panic. It may be
+	// empty.
 	Stack string
 	// Value is the thrown value, or nil. It may be used only on its VM, before Run.End.
 	Value goja.Value

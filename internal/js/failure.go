@@ -41,7 +41,7 @@ func panicError(x any) error {
 	return &goError{x, debug.Stack()}
 }
 
-// panicFailure is like failure for a recovered panic. It runs no JavaScript.
+// panicFailure is like [VM.failure], but converts a recovered panic. It runs no JavaScript.
 func (vm *VM) panicFailure(x any) *Error {
 	err := panicError(x)
 	if ex, ok := errors.AsType[*goja.Exception](err); ok {
@@ -183,7 +183,7 @@ func (r *Run) Unhandled() []*Error {
 		if vm.dead {
 			break
 		}
-		all = append(all, vm.thrown(p.Result(), nil, Reject)) // thrown recovers from panics
+		all = append(all, vm.thrown(p.Result(), nil, Reject)) // vm.thrown recovers from any panic itself
 	}
 	clear(vm.rejected)
 	vm.rejected = vm.rejected[:0]

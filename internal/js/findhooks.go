@@ -8,9 +8,11 @@ import (
 	"github.com/dop251/goja"
 )
 
-// extract finds the hooks. For each it tries, in order: an export, an unexported declaration, and the default export's
-// member from Options.Members. null counts as absent; any other non-function is an error. A member is called with the
-// default export as this, anything else with undefined.
+// extract returns the module's hook functions. It looks for each hook first among the exports, then among the
+// unexported declarations, and finally under the method name in Options.Members. A null value counts as missing. Any
+// other value that is not a function is an error.
+//
+// A method of the default export is bound to that export. For other hooks, "this" is undefined.
 func (b *bundleArg) extract() ([]goja.Callable, *Error) {
 	vm := b.vm
 	hooks := make([]goja.Callable, len(vm.engine.hooks))
@@ -53,7 +55,8 @@ func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 	return nil, nil
 }
 
-// callable converts v, found under name, to a hook. If the parameter this is not nil, it becomes the hook's receiver.
+// callable converts v, the value found under the given name, to a hook function. If a "this" object is given, the hook
+// is bound to it.
 func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja.Callable, *Error) {
 	fn, ok := goja.AssertFunction(v)
 	switch {
@@ -65,8 +68,8 @@ func (b *bundleArg) callable(name string, v goja.Value, this *goja.Object) (goja
 	return fn, nil
 }
 
-// find returns what the module exports under a name, or nil: a named export, a member of the default export, or the
-// default export itself if it is a function of that name. For a member, the second result is the default export.
+// find returns the exported value with the given name, or nil. The value may be a named export, a member of the default
+// export, or a default-exported function of that name. For a member, the second result is the default export.
 func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
 	if v := present(objectAt(b.obj, "exported"), name); v != nil && !b.vm.prog.Unexported[name].Bundled {
 		return v, nil
@@ -87,20 +90,25 @@ func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
 func (b *bundleArg) isHelper(name string) bool {
 	found, helper := b.vm.prog.Helpers[name]
 	for _, h := range b.vm.engine.hooks {
-		helper = helper && !(h.name == name && h.lenient) // scheduled is a Worker handler even if fetch calls it
+		// A lenient hook, such as "scheduled", is a Worker handler even if the Worker's fetch method also calls it.
+		helper = helper && !(h.name == name && h.lenient)
 	}
 	helper = helper && b.isWorker()
-	if helper && found.InLiteral { // the member may come from an object literal, unless the export is a class instance
+	// An object literal defines a method of the same name, which may be the real hook. That is ruled out only if the
+	// default export is a class instance.
+	if helper && found.InLiteral {
 		proto := b.defaultExport().Prototype()
 		helper = proto != nil && proto.Prototype() != nil
 	}
-	if helper && (found.Position != "" || name != "errorHandler") { // always warn about other hooks: they may enforce access control
+	// Warn that the method is ignored, because it may have been meant to enforce access control. The exception is an
+	// errorHandler from a third-party package.
+	if helper && (found.Position != "" || name != "errorHandler") {
 		b.warn(found.Position, "the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export", name)
 	}
 	return helper
 }
 
-// unexported returns the value that counts as a hook although the module does not export it, or nil.
+// unexported returns the unexported variable that serves as the named hook, or nil if there is none.
 func (b *bundleArg) unexported(name string) goja.Value {
 	u, from := b.vm.prog.Unexported[name], "declared"
 	if u.Bundled {
@@ -168,7 +176,7 @@ func objectAt(obj *goja.Object, name string) *goja.Object {
 	return found
 }
 
-// present returns a property, nil if it is missing, undefined or null. obj may be nil.
+// present returns the named property of obj, or nil if the property is missing, undefined or null. obj may be nil.
 func present(obj *goja.Object, name string) goja.Value {
 	if obj == nil {
 		return nil

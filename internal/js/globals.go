@@ -50,13 +50,14 @@ func init() {
 	}
 }
 
-// globalNames is the prototype of the global object. On first access it creates a global, or takes it from goja's
-// original global object, and defines it on the global object, so each name is resolved once. Unused globals cost
-// nothing, and scripts cannot reach goja's own global object.
+// globalNames creates globals on demand, so that unused globals cost nothing. It is the prototype of the global object
+// that scripts see. On the first access to a name, it creates the value or takes it from goja's original global object.
+// It then stores the value on the script's global object, where later lookups find it. Scripts cannot reach goja's
+// original global object.
 type globalNames struct {
 	vm       *VM
 	original *goja.Object
-	made     []string // globals already created; another lookup means that the script deleted the global
+	made     []string // globals created so far; they are not created again if the script deletes them
 }
 
 func (g *globalNames) Get(key string) goja.Value {
@@ -92,7 +93,7 @@ func (vm *VM) isGlobal(name string) bool {
 	return vm.engine.globals[name] != nil || slices.Contains(originalNames(), name)
 }
 
-// originalNames are the globals of goja.
+// originalNames returns the names of goja's built-in globals.
 var originalNames = sync.OnceValue(func() []string { return goja.New().GlobalObject().GetOwnPropertyNames() })
 
 func (g *globalNames) Delete(string) bool { return true }
@@ -118,7 +119,7 @@ func (vm *VM) builtin(name string) *goja.Object {
 
 func newGlobalThis(vm *VM) goja.Value { return vm.rt.GlobalObject() }
 
-// newJSON creates JSON, with this package's parse and stringify.
+// newJSON creates the global JSON object, using this package's implementations of JSON.parse and JSON.stringify.
 func newJSON(vm *VM) goja.Value {
 	obj := vm.builtin("JSON")
 	_ = obj.DefineDataProperty("parse", vm.newJSONParse(), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
@@ -126,13 +127,15 @@ func newJSON(vm *VM) goja.Value {
 	return obj
 }
 
-// newDataView creates DataView. It installs BigInt first, because a DataView can return one.
+// newDataView returns the DataView constructor. It first initializes the BigInt global, because DataView methods can
+// return BigInt values.
 func newDataView(vm *VM) goja.Value {
 	vm.rt.Get("BigInt")
 	return vm.builtin("DataView")
 }
 
-// newProcess creates process, which has only env and host.
+// newProcess creates the global "process" object. Its only properties are process.env (the environment variables) and
+// process.host (the host name).
 func newProcess(vm *VM) goja.Value {
 	p := vm.rt.NewObject()
 	env := vm.rt.NewObject()

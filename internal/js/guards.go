@@ -7,17 +7,18 @@ import (
 	"github.com/dop251/goja"
 )
 
-// builtinLimit bounds a built-in that can produce a huge result from a small input. Such a call cannot be interrupted,
-// and crashes the process if memory runs out. install replaces the original, which is present on o when it runs.
+// builtinLimit adds a size limit to a built-in that can produce a huge result from a small input. Such a built-in
+// cannot be interrupted, and crashes the process if memory runs out.
 //
-// A function costs 0.75 KiB, and twice that if it wraps the original, so a limit is installed only when a script first
-// accesses the built-in: see lazyBuiltins.
+// The install function replaces the original built-in, which it can read from o. A replacement costs 0.75 KiB per VM,
+// or twice that if it wraps the original. Limits are therefore installed only when a script first accesses the
+// built-in; see lazyBuiltins.
 type builtinLimit struct {
 	name    string
 	install func(vm *VM, o *goja.Object, name string) error
 }
 
-// checked returns limits that run check before each of the named built-ins.
+// checked returns a builtinLimit for each name. Each one runs the check function before the original built-in.
 func checked(check func(vm *VM, name string, call *goja.FunctionCall), names ...string) []builtinLimit {
 	limits := make([]builtinLimit, len(names))
 	for i, name := range names {
@@ -28,12 +29,13 @@ func checked(check func(vm *VM, name string, call *goja.FunctionCall), names ...
 	return limits
 }
 
-// nesting returns a limit for a built-in that can recurse without running JavaScript.
+// nesting returns a builtinLimit that restricts recursion depth. It is for built-ins that can recurse without running
+// JavaScript.
 func nesting(name string) builtinLimit {
 	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error { return vm.limitDepth(o, name, nil) }}
 }
 
-// replaced returns a limit that replaces the built-in with fn.
+// replaced returns a builtinLimit that replaces the named built-in with fn.
 func replaced(name string, arity int, fn func(*VM, goja.FunctionCall) goja.Value) builtinLimit {
 	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error {
 		return vm.method(o, name, arity, func(call goja.FunctionCall) goja.Value { return fn(vm, call) })
@@ -69,7 +71,8 @@ var builtinLimits = map[string][]builtinLimit{
 		checked((*VM).checkKeys, "keys"),
 		checked((*VM).checkConcat, "concat"),
 		checked((*VM).checkElements, "fill", "map", "sort", "toSorted", "toReversed", "toSpliced", "with"),
-		// These methods need no length check on real arrays, where reading a hole checks for an interrupt.
+		// Check the length only for array-like objects. On a real array, these methods can be interrupted at each
+		// missing element.
 		checked(func(vm *VM, name string, call *goja.FunctionCall) {
 			if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
 				vm.capLength(name, obj)
@@ -98,8 +101,8 @@ var builtinLimits = map[string][]builtinLimit{
 	"String": checked((*VM).checkRaw, "raw"),
 }
 
-// installBuiltinLimits sets up builtinLimits when the VM is created. It cannot wait for a global lookup, because
-// scripts reach most of these objects without one: through constructor properties or caught errors.
+// installBuiltinLimits sets up builtinLimits when the VM is created. This cannot be deferred until a script looks up a
+// global such as Array. Scripts can also reach these objects through constructor properties or caught errors.
 func (vm *VM) installBuiltinLimits() error {
 	str, array, object := vm.rt.ToValue("").ToObject(vm.rt).Prototype(), vm.rt.NewArray().Prototype(), vm.rt.NewObject().Prototype()
 	failure, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
@@ -108,7 +111,7 @@ func (vm *VM) installBuiltinLimits() error {
 		vm.hide(array, builtinLimits["Array.prototype"]),
 		vm.hide(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
 		vm.hide(failure, builtinLimits["Error.prototype"]),
-		vm.limitDepth(object, "toLocaleString", nil), // Object.prototype cannot have a lazyBuiltins prototype
+		vm.limitDepth(object, "toLocaleString", nil), // installed eagerly, because the prototype of Object.prototype is immutable
 		vm.revealOwn(object),
 		vm.addLegacyAccessors(object),
 		vm.capStringIterator(str),
@@ -118,7 +121,7 @@ func (vm *VM) installBuiltinLimits() error {
 		errs = append(errs, vm.hide(vm.builtin(class), builtinLimits[class]))
 	}
 	if vm.prog.UsesBigInt {
-		vm.rt.Get("BigInt") // a literal reaches BigInt.prototype without the global
+		vm.rt.Get("BigInt") // initialize BigInt now, because a literal can use its methods without looking up the global
 	}
 	if vm.prog.UsesRegex {
 		vm.useRegExp()

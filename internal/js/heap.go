@@ -42,29 +42,28 @@ func (h *heapReader) read() {
 	h.live = h.samples[2].Value.Uint64()
 }
 
-// baseline returns the heap size from which a call's growth is measured. The heap normally oscillates between the live
-// size and the GC goal, so growth counts from the goal: measured from the current size, a large heap would charge
-// unrelated garbage to the script. If the goal is meaningless because the GC is off or driven by a memory limit, four
-// times the live heap is used instead.
+// baseline returns the heap size from which a call's growth is measured. This is normally the GC goal, because ordinary
+// garbage makes the heap grow up to that goal. Measuring from the current size would charge that garbage to the script.
+// If the GC is off or driven by a memory limit, the goal is meaningless, and four times the live heap is used instead.
 func (h *heapReader) baseline() uint64 {
 	return max(h.objects, min(h.goal, 4*h.live+64<<20))
 }
 
-// collector collects the garbage of interrupted scripts. That garbage would otherwise raise the baseline, and the next
-// runaway script could allocate that much more.
+// collector forces a garbage collection after a script is interrupted. Otherwise the script's garbage would raise the
+// heap baseline, which would let the next runaway script allocate even more.
 type collector struct {
 	mu   sync.Mutex // held while collecting
 	heap heapReader
 	left uint64 // live bytes after the last collection that collect forced
 }
 
-// collect runs a garbage collection if the heap is larger than 2*c.left + much bytes, and reports whether it did. Only
+// collect runs a garbage collection if the heap is larger than 2*c.left + slack bytes, and reports whether it did. Only
 // the caller blocks. This slows down a client that repeatedly triggers runaway scripts, and does not delay other
 // clients.
-func (c *collector) collect(much uint64) bool {
+func (c *collector) collect(slack uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.heap.read(); c.heap.objects <= 2*c.left+much {
+	if c.heap.read(); c.heap.objects <= 2*c.left+slack {
 		return false // another caller may have collected while this one waited for mu
 	}
 	runtime.GC()

@@ -39,7 +39,7 @@ func truncate(s string, n int) string {
 	return strings.ToValidUTF8(s[:n], "") + "… (truncated)"
 }
 
-// The export types of classes that goja does not otherwise identify.
+// These are the results of ExportType for classes that goja offers no other way to recognize.
 var (
 	mapType = reflect.TypeFor[[][2]any]()
 	setType = reflect.TypeFor[[]any]() // arrays export as this type too
@@ -160,7 +160,7 @@ func (in *inspector) function(o *goja.Object) {
 	in.WriteString("[" + kind + " (anonymous)]")
 }
 
-// error writes the stack, and the cause.
+// error writes an Error object, including its stack trace and cause.
 func (in *inspector) error(o *goja.Object, depth int) {
 	stack := o.Get("stack")
 	if s, ok := stack.(goja.String); ok && depth < in.depth && s.Length() > 0 {
@@ -172,7 +172,7 @@ func (in *inspector) error(o *goja.Object, depth int) {
 		in.WriteByte(' ')
 		in.properties(o, keys, depth)
 	}
-	for _, name := range [...]string{"cause", "errors"} { // errors belongs to AggregateError
+	for _, name := range [...]string{"cause", "errors"} { // "errors" is a property of AggregateError
 		if v := o.Get(name); v != nil && !goja.IsUndefined(v) && depth < in.depth {
 			in.WriteString("\n[" + name + "]: ")
 			in.value(v, depth+1)

@@ -7,22 +7,23 @@ import (
 	"github.com/dop251/goja"
 )
 
-// instance is the target of a proxy over the Go data of a host object. goja's dynamic objects reject symbol keys,
-// property descriptors and private fields, all of which frameworks use on a Request or a URL. The proxy forwards reads
-// to the Go data. Properties that the data cannot hold are stored in a separate, ordinary object.
+// instance lets scripts add properties to an object that is backed by Go data. Frameworks add symbol keys, property
+// descriptors and private fields to objects such as Request and URL, but goja's dynamic objects reject all of these.
+// Scripts therefore get a proxy with an instance as its target. The proxy reads from the Go data, and stores added
+// properties in a separate, ordinary object.
 type instance struct {
 	data  goja.DynamicObject
 	vm    *VM
 	proxy *goja.Object
 	own   *goja.Object    // holds properties added by scripts; created on demand, inherits from the proxy target
-	names map[string]bool // the string keys of own, which take precedence over the data
+	names map[string]bool // string keys of the added properties, which shadow the Go data
 }
 
-// instanceTraps is the key of the traps in VM.Value. All instances of a VM share them.
+// instanceTraps is the [VM.Value] key of the proxy traps that all instances on a VM share.
 type instanceTraps struct{}
 
-// NewInstance returns an object whose properties are those of data, and to which scripts can add any others.
-// A new property is first offered to the Set method of data.
+// NewInstance returns an object that exposes the properties of data. Scripts can add more properties. A new property is
+// stored separately only if data.Set does not accept it.
 func (vm *VM) NewInstance(data goja.DynamicObject, proto *goja.Object) *goja.Object {
 	i := &instance{data: data, vm: vm}
 	target := vm.rt.NewDynamicObject(i)
@@ -89,7 +90,7 @@ func newInstanceTraps(vm *VM) any {
 			return goja.PropertyDescriptor{
 				Value: d.Get("value"), Getter: d.Get("get"), Setter: d.Get("set"),
 				Writable: flagOf(d.Get("writable")), Enumerable: flagOf(d.Get("enumerable")),
-				Configurable: goja.FLAG_TRUE, // a proxy invariant for properties that the target lacks
+				Configurable: goja.FLAG_TRUE, // a proxy must report a property as configurable if its target lacks it
 			}
 		},
 	}

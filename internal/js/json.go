@@ -23,15 +23,15 @@ type SyntaxError struct {
 // Error returns the message.
 func (e *SyntaxError) Error() string { return e.Message }
 
-// ParseJSON parses JSON data for a script, which gets the values that JSON.parse
-// would give it. Large arrays and objects are lazy (see lazyJSON), and numbers
-// remember their digits (see digitTable). data is not retained. The error is a *SyntaxError.
+// ParseJSON parses data into the same values as JSON.parse would. Large arrays and objects are parsed on demand; see
+// lazyJSON. The original text of numbers is kept for serialization; see digitTable. data is not retained. The error is
+// a *SyntaxError.
 func (vm *VM) ParseJSON(data []byte) (goja.Value, error) {
 	return vm.parseData(data, lazySize, true)
 }
 
-// ParseBody is like ParseJSON for data that is never modified afterwards. Large lazy values reference it instead of
-// copying it.
+// ParseBody is like ParseJSON, but the result may refer to data instead of copying it. The caller must never modify
+// data afterwards.
 func (vm *VM) ParseBody(data []byte) (goja.Value, error) {
 	vm.slot.allow(min(int64(len(data)), smallBody)) // larger bodies were counted when they were read
 	return vm.parseData(data, lazySize, false)
@@ -40,7 +40,8 @@ func (vm *VM) ParseBody(data []byte) (goja.Value, error) {
 // parseData implements ParseJSON. Arrays and objects of at least lazyFrom bytes are lazy.
 func (vm *VM) parseData(data []byte, lazyFrom int, borrowed bool) (v goja.Value, err error) {
 	p := jsonParser{vm: vm, keepDigits: true}
-	p.text = unsafe.String(unsafe.SliceData(data), len(data)) // strings and lazy values copy what they need
+	// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
+	p.text = unsafe.String(unsafe.SliceData(data), len(data))
 	p.borrowed = borrowed
 	p.free = vm.grantJSON(len(data))
 	vm.jsonWork(p.free, func() {
@@ -55,7 +56,9 @@ func (vm *VM) parseData(data []byte, lazyFrom int, borrowed bool) (v goja.Value,
 
 // parseJSON is JSON.parse without a reviver.
 func (vm *VM) parseJSON(text string) (v goja.Value, err error) {
-	CountBody(vm, min(len(text), vm.slot.streamed)) // the script may have collected it from a stream
+	// The script may have assembled the text from a stream, so count it as a buffered body, up to the number of bytes
+	// streamed.
+	CountBody(vm, min(len(text), vm.slot.streamed))
 	vm.jsonWork(vm.grantJSON(len(text)), func() {
 		defer catchSyntax(&err)
 		p := jsonParser{vm: vm}
@@ -83,7 +86,7 @@ type jsonParser struct {
 	pos        int
 	depth      int
 	keepDigits bool
-	half       bool  // a string contained a lone surrogate
+	surrogate  bool  // a string contained a lone surrogate
 	items      []any // elements of the arrays that are being parsed, innermost last
 }
 
@@ -120,7 +123,7 @@ func isJSONSpace(c byte) bool {
 	return c <= ' ' && (c == ' ' || c == '\n' || c == '\t' || c == '\r')
 }
 
-// peek returns the next byte, 0 at the end.
+// peek returns the next byte, or 0 at the end of the input.
 func (p *jsonParser) peek() byte {
 	return byteAt(p.text, p.pos)
 }
@@ -136,8 +139,9 @@ func (p *jsonParser) value() goja.Value {
 	return p.ordinary()
 }
 
-// member parses the value of a property. The value of __proto__ is never lazy: a script that copies properties would
-// set it as a prototype, which must not be a proxy. See checkPrototype.
+// member parses the value of a property. The value of __proto__ is always parsed eagerly, because a lazy value is a
+// proxy. A script that copies the properties would make that proxy a prototype, which must be avoided; see
+// checkPrototype.
 func (p *jsonParser) member(key string) goja.Value {
 	if key == "__proto__" {
 		return p.ordinary()
@@ -205,7 +209,7 @@ func (p *jsonParser) enter(closing byte) bool {
 	return false
 }
 
-// next parses what follows an element or a member, and reports whether there is another.
+// next consumes the comma or closing bracket after an element or member. It reports whether more entries follow.
 func (p *jsonParser) next(closing byte) bool {
 	p.space()
 	switch c := p.peek(); {
@@ -276,8 +280,8 @@ func (p *jsonParser) object() goja.Value {
 // put adds a property to obj by assignment, which is faster than defining the property. obj must not have a prototype
 // yet, so that no inherited setter runs.
 func (vm *VM) put(obj *goja.Object, key string, v goja.Value) {
-	if hasHalf(key) {
-		vm.defineWide(obj, key, v)
+	if hasSurrogate(key) {
+		vm.defineWTF8(obj, key, v)
 		return
 	}
 	_ = obj.Set(key, v)

@@ -2,16 +2,16 @@ package js
 
 import "github.com/dop251/goja"
 
-// unproxied returns limits for array methods that take no callback. On a lazy array, they run on the proxy's target,
-// where goja handles all elements at once instead of through several traps each. If fill is true, the methods first
-// populate the target. Otherwise they use the target only if it is already populated.
+// unproxied wraps the named array methods to make them faster on lazy JSON arrays. The methods must not take a
+// callback. A wrapped method runs directly on the proxy's target, which avoids several trap calls per element. If fill
+// is true, the target is populated first. Otherwise the target is used only if it is already populated.
 func unproxied(fill bool, names ...string) []builtinLimit {
 	install := func(vm *VM, o *goja.Object, name string) error {
 		fn := o.Get(name).(*goja.Object)
 		original := native(fn)
 		return vm.method(o, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
 			obj, ok := call.This.(*goja.Object)
-			if !ok || obj.ClassName() == "Array" { // a real array is interruptible at its holes
+			if !ok || obj.ClassName() == "Array" { // a real array needs no length check; see arrayMethods
 				return original(call)
 			}
 			vm.capLength(name, obj)

@@ -1,7 +1,7 @@
 package js
 
-// The writer copies the source text of values that a script has not accessed. The output is byte for byte the same as
-// if they had been built and serialized.
+// If a script has not accessed a lazy JSON value, jsonWriter copies its source text to the output. The result is byte
+// for byte the same as parsing and serializing the value.
 
 // canCopy reports whether source text can be copied to the output. That requires no replacer, no indentation, and no
 // toJSON method on Array.prototype or Object.prototype.
@@ -134,7 +134,7 @@ func (w *jsonWriter) copyObject(p *jsonParser, quirks jsonQuirks) {
 // copyTokens writes the input up to end token by token, normalized as JSON.stringify would write it.
 func (w *jsonWriter) copyTokens(p *jsonParser, end int, quirks jsonQuirks) {
 	numbers := quirks&quirkNumbers != 0 && !w.literals
-	text, from := p.text, p.pos // from is the start of the unwritten input
+	text, from := p.text, p.pos // text[from:] has not been written yet
 	for i := from; i < end && (numbers || quirks&quirkSpelling != 0); {
 		switch c := text[i]; {
 		case c <= ' ':

@@ -9,13 +9,15 @@ import (
 	"github.com/dop251/goja"
 )
 
-// digitTable remembers the literals of parsed numbers that JavaScript would format differently, such as 64-bit IDs.
+// digitTable stores the original text of parsed numbers that JavaScript would format differently, such as 64-bit IDs.
 //
-// A table keyed by value would confuse IDs that round to the same float64, and mistake a computed number for a parsed
-// one, so this one is keyed by identity. A number in a goja.Value is a Go interface that points to an immutable box.
-// Assignment, spread and calls copy the pointer, while arithmetic allocates a new box, so a box in the table is always
-// the parsed number. If goja unboxes and reboxes a number, the literal is lost, but it is never attributed to another
-// number.
+// The table is keyed by identity rather than by value. Different IDs can round to the same float64, and a computed
+// number can equal a parsed number.
+//
+// A goja.Value is a Go interface, so it holds a pointer to an immutable copy of the number, called a box. Assignments,
+// spreads and calls copy that pointer, whereas arithmetic allocates a new box. The address of the box therefore
+// identifies a parsed number. If goja moves a number to a new box, the text is lost, but it is never attributed to
+// another number.
 type digitTable struct {
 	byBox map[uintptr]digitEntry
 	most  int                // peak size of byBox
@@ -27,18 +29,20 @@ type digitEntry struct {
 	literal string
 }
 
-// boxOf returns the data word of an interface value. It is compared, never dereferenced.
+// boxOf returns the data pointer of the interface value v. The pointer is only compared, never dereferenced.
 func boxOf(v goja.Value) *byte {
 	return (*[2]*byte)(unsafe.Pointer(&v))[1]
 }
 
-// remember returns the number v in a new box, which it associates with literal.
+// remember returns a copy of the number v that has a unique address, and records literal as its original text.
 func (t *digitTable) remember(v goja.Value, literal string) goja.Value {
 	t.sweep()
 	if t.byBox == nil {
 		t.byBox = map[uintptr]digitEntry{}
 	}
-	own := reflect.New(reflect.TypeOf(v)).Elem() // Go and goja share the boxes of small integers and Infinity
+	// Force a new allocation. Go and goja share one allocation among equal small integers and among infinities, so the
+	// address of v may not be unique.
+	own := reflect.New(reflect.TypeOf(v)).Elem()
 	own.Set(reflect.ValueOf(v))
 	v = own.Interface().(goja.Value)
 	box := boxOf(v)
@@ -58,14 +62,14 @@ func (t *digitTable) literal(v goja.Value) string {
 	return ""
 }
 
-// sweep forgets the numbers that have been collected, once per garbage collection.
+// sweep removes the entries of numbers that have been garbage collected. It does so at most once per GC cycle.
 func (t *digitTable) sweep() {
 	if len(t.byBox) == 0 || t.cycle.Value() != nil {
 		return
 	}
 	t.most = max(t.most, len(t.byBox))
 	maps.DeleteFunc(t.byBox, func(_ uintptr, e digitEntry) bool { return e.box.Value() == nil })
-	if len(t.byBox) < t.most/4 { // maps do not shrink
+	if len(t.byBox) < t.most/4 { // rebuild the map, because Go maps never shrink
 		t.byBox, t.most = maps.Collect(maps.All(t.byBox)), 0
 	}
 	t.cycle = weak.Make(new(*int))

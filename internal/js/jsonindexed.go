@@ -11,8 +11,9 @@ type jsonProperty struct {
 	value goja.Value
 }
 
-// withIndexed returns a new object without a prototype. It has the indexed properties in ascending order, followed by
-// the properties of rest. goja would take quadratic time to establish that order itself.
+// withIndexed returns a new object without a prototype. It adds the integer-keyed properties in ascending order,
+// followed by the properties of the object rest. Sorting them here avoids goja's own ordering, which takes quadratic
+// time.
 func (vm *VM) withIndexed(rest *goja.Object, indexed []jsonProperty) *goja.Object {
 	slices.SortStableFunc(indexed, func(a, b jsonProperty) int { return compareIndexes(a.key, b.key) })
 	obj := vm.rt.CreateObject(nil)
@@ -20,8 +21,8 @@ func (vm *VM) withIndexed(rest *goja.Object, indexed []jsonProperty) *goja.Objec
 		vm.checkpoint()
 		vm.put(obj, each.key, each.value)
 	}
-	for _, key := range vm.wideKeys(rest) {
-		vm.put(obj, key, vm.getWide(rest, key))
+	for _, key := range vm.keysWTF8(rest) {
+		vm.put(obj, key, vm.getWTF8(rest, key))
 	}
 	return obj
 }

@@ -7,12 +7,12 @@ import (
 	"github.com/dop251/goja"
 )
 
-// lazyJSON is a large array or object whose elements or members are built on first access. Those that a script never
-// accesses are copied from the input to the output.
+// lazyJSON is a large JSON array or object whose entries are parsed on first access. When it is serialized, entries
+// that the script never accessed are copied from the input.
 //
-// Scripts see a proxy whose target is empty. Its traps (jsontraps.go) read, assign, add and delete single entries here.
-// Any other operation fills the target and removes the traps, which leaves a proxy that behaves as an ordinary array or
-// object.
+// Scripts see a proxy with an empty target. The traps in jsontraps.go read, assign, add and delete single entries in
+// the lazyJSON. Any other operation moves all entries to the target and removes the traps. The proxy then behaves like
+// an ordinary array or object.
 type lazyJSON struct {
 	vm     *VM
 	src    jsonSource
@@ -22,12 +22,12 @@ type lazyJSON struct {
 	target *goja.Object
 	traps  goja.ProxyTrapConfig
 
-	// Set by open. An entry is an element or a member.
-	values   []goja.Value     // value of each entry: nil while unparsed, the sentinel absent if deleted
+	// The following fields are set by [lazyJSON.open]. An entry is an array element or an object member.
+	values   []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
 	elements []uint32         // positions of the input's elements
 	members  []jsonMember     // the input's members in property order, then added ones
 	places   map[string]int32 // index of members by key, if there are many
-	unsorted bool             // an array index was added to the members
+	unsorted bool             // whether an integer key was added, so that members may be out of order
 	dropped  int              // bytes of text whose entries were replaced or deleted
 	filled   bool
 }
@@ -35,7 +35,7 @@ type lazyJSON struct {
 // absent is the value of an entry that was deleted.
 var absent goja.Value = goja.NewSymbol("absent") //nolint:gochecknoglobals // it never changes
 
-// newLazyJSON returns the value for a span of src.
+// newLazyJSON returns a lazy value for the array or object at span in src.
 func newLazyJSON(vm *VM, src jsonSource, span *jsonSpan) goja.Value {
 	n := &lazyJSON{vm: vm, src: src, span: *span}
 	if n.array = src.text[n.start()] == '['; n.array {
@@ -48,14 +48,14 @@ func newLazyJSON(vm *VM, src jsonSource, span *jsonSpan) goja.Value {
 	return n.proxy
 }
 
-// start is the position of the value in the text of its source.
+// start returns the offset of the value in n.src.text.
 func (n *lazyJSON) start() int { return n.span.start - n.src.base }
 
 func (n *lazyJSON) parserAt(pos int) jsonParser {
 	return jsonParser{jsonSource: n.src, vm: n.vm, pos: pos, keepDigits: true}
 }
 
-// open locates the entries in the input, once.
+// open finds the position of each entry in the input. Later calls do nothing.
 func (n *lazyJSON) open() {
 	if n.values != nil {
 		return
@@ -139,7 +139,7 @@ func (n *lazyJSON) value(i int) goja.Value {
 	return n.values[i]
 }
 
-// replace sets the value of entry i. Passing the sentinel absent deletes the entry.
+// replace sets entry i to v. If v is the sentinel [absent], the entry is deleted.
 func (n *lazyJSON) replace(i int, v goja.Value) {
 	n.drop(i)
 	n.values[i] = v

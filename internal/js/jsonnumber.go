@@ -13,7 +13,7 @@ const exactDigits = 15
 
 func isDigit(c byte) bool { return c-'0' <= 9 }
 
-// number parses a number for a script.
+// number parses a JSON number into a JavaScript value.
 func (p *jsonParser) number() goja.Value {
 	literal, plain := p.numberLiteral()
 	if plain {
@@ -41,8 +41,8 @@ func (p *jsonParser) number() goja.Value {
 	return v
 }
 
-// numberLiteral parses a number. A plain one has no exponent and at most exactDigits digits, and JavaScript formats it
-// identically.
+// numberLiteral consumes a number and returns its text. plain is true if the text has no exponent, has at most
+// exactDigits digits, and is exactly how JavaScript would format the number.
 func (p *jsonParser) numberLiteral() (literal string, plain bool) {
 	start := p.pos
 	if p.peek() == '-' {
@@ -83,8 +83,8 @@ func (p *jsonParser) digits(where string) {
 	p.pos = i
 }
 
-// plainNumber converts a plain literal. Its digits and the power of ten are exact
-// as floats, so their quotient is correctly rounded.
+// plainNumber converts a literal that numberLiteral reported as plain. It divides the digits by a power of ten. Both
+// operands are exact in a float64, so the result is correctly rounded.
 func plainNumber(rt *goja.Runtime, literal string) goja.Value {
 	var n int64
 	decimals := 0

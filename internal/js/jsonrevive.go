@@ -16,24 +16,24 @@ func (vm *VM) newJSONParse() goja.Value {
 		if reviver, ok := goja.AssertFunction(call.Argument(1)); ok {
 			defer vm.deeper(0)()
 			holder := vm.rt.NewObject()
-			vm.defineWide(holder, "", v)
+			vm.defineWTF8(holder, "", v)
 			return vm.revive(reviver, holder, "")
 		}
 		return v
 	})
 }
 
-// revive passes a property to the reviver of JSON.parse, after its descendants.
+// revive applies the reviver function of JSON.parse to a property. Nested values are processed first.
 func (vm *VM) revive(reviver goja.Callable, holder *goja.Object, key string) goja.Value {
 	vm.checkpoint()
-	v := orUndefined(vm.getWide(holder, key))
+	v := orUndefined(vm.getWTF8(holder, key))
 	if obj, ok := v.(*goja.Object); ok {
 		vm.nest("JSON.parse")
 		each := func(key string) {
 			if v := vm.revive(reviver, obj, key); goja.IsUndefined(v) {
-				vm.deleteWide(obj, key)
+				vm.deleteWTF8(obj, key)
 			} else {
-				vm.defineWide(obj, key, v)
+				vm.defineWTF8(obj, key, v)
 			}
 		}
 		if isArray(vm.rt, obj) {
@@ -41,16 +41,17 @@ func (vm *VM) revive(reviver goja.Callable, holder *goja.Object, key string) goj
 				each(strconv.FormatInt(i, 10))
 			}
 		} else {
-			for _, key := range vm.wideKeys(obj) {
+			for _, key := range vm.keysWTF8(obj) {
 				each(key)
 			}
 		}
 		vm.jsonDepth--
 	}
-	return orUndefined(must(reviver(holder, vm.fromWide(key), v)))
+	return orUndefined(must(reviver(holder, vm.fromWTF8(key), v)))
 }
 
-// deeper adds by to jsonDepth and returns a function, to be deferred, that restores it.
+// deeper increases vm.jsonDepth by the given amount. The caller must defer the returned function, which restores the
+// depth.
 func (vm *VM) deeper(by int) func() {
 	before := vm.jsonDepth
 	vm.jsonDepth += by

@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// lazySize is the minimum size, in bytes, of a lazy array or object. A nested lazy value adds only lazySize/8 to
-	// the size of its container, so small objects that wrap a long list are parsed eagerly.
+	// lazySize is the size in bytes from which an array or object is parsed lazily. A nested lazy value counts as only
+	// lazySize/8 bytes toward the size of its container. As a result, a small object that wraps a long list is parsed
+	// eagerly.
 	lazySize = 512
 	// maxFlatArray is the maximum length of an array of primitives that is parsed eagerly. Scripts iterate over
 	// ordinary arrays faster than over lazy ones.
@@ -18,7 +19,8 @@ const (
 	maxCheckedKeys = 128
 )
 
-// jsonQuirks are the ways in which JSON input may differ from what JSON.stringify writes for its value.
+// jsonQuirks is a set of flags that describe how JSON text may differ from the output of JSON.stringify for the same
+// value.
 type jsonQuirks uint8
 
 const (
@@ -27,9 +29,9 @@ const (
 	quirkKeys                            // duplicate keys, or keys not in property order
 )
 
-// jsonScanner validates JSON without building values, and records its large arrays and objects. Its methods take a
-// start position and return the end position, which keeps the position in a register. They leave rare cases and all
-// errors to the parser.
+// jsonScanner validates JSON without building values, and records the locations of large arrays and objects. For speed,
+// its methods pass the position as an argument and a result, so that it can stay in a CPU register. Rare cases and all
+// errors are delegated to jsonParser.
 type jsonScanner struct {
 	jsonParser
 	lazyFrom int
@@ -49,7 +51,7 @@ func scanJSON(vm *VM, text string, lazyFrom int) []jsonSpan {
 	return s.spans
 }
 
-// byteAt returns text[i], 0 at the end.
+// byteAt returns text[i], or 0 at the end of the text.
 func byteAt(text string, i int) byte {
 	if uint(i) < uint(len(text)) {
 		return text[i]
@@ -112,7 +114,9 @@ func (s *jsonScanner) scanContainer(start int) (end int) {
 		return end
 	}
 	s.spans = append(s.spans, span)
-	if !span.eager { // an eager value counts in full, so that its container becomes lazy instead
+	// Subtract most of a lazy value's size from the size of its container. An eager value counts in full, so that its
+	// container becomes lazy instead.
+	if !span.eager {
 		s.deferred = deferred + span.size - s.lazyFrom/8
 	}
 	return end
@@ -181,8 +185,9 @@ func (s *jsonScanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	s.pos = i
 	s.expectKey()
 	key, _ = s.str()
-	// Proxy traps receive keys as UTF-8, in which lone surrogates and U+FFFD are indistinguishable.
-	if hasHalf(key) || strings.ContainsRune(key, utf8.RuneError) {
+	// An object with such a key cannot be lazy. Proxy traps receive keys as UTF-8, so they cannot distinguish a lone
+	// surrogate from U+FFFD.
+	if hasSurrogate(key) || strings.ContainsRune(key, utf8.RuneError) {
 		object.eager = true
 	}
 	return key, s.scanRestOfString(i + 1)

@@ -40,8 +40,9 @@ func (s *jsonSource) spanAt(pos int) *jsonSpan {
 	return nil
 }
 
-// part returns a source for the value at pos. A small part is copied, so that no value retains more than four times its
-// own size. Each copy is less than a quarter of its source, so a byte is copied only a few times.
+// part returns a jsonSource for the value at pos. If the value is less than a quarter of the text, it is copied, so
+// that it does not keep the whole text in memory. Each copy shrinks the text at least fourfold, so even deeply nested
+// bytes are copied only a few times. Borrowed text is always copied.
 func (s *jsonSource) part(pos, size int) jsonSource {
 	if !s.borrowed && size >= len(s.text)/4 {
 		return *s

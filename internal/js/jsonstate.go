@@ -2,7 +2,7 @@ package js
 
 import "github.com/dop251/goja"
 
-// jsonState is what a VM keeps for parsing and writing JSON.
+// jsonState holds a VM's state for parsing and writing JSON.
 type jsonState struct {
 	objectPrototype *goja.Object
 	arrayPrototype  *goja.Object
@@ -12,7 +12,7 @@ type jsonState struct {
 	reflector       *reflector
 	prepared        bool // reflector has been initialized, possibly to nil
 
-	stretch int64 // the slot.number for which granted was counted
+	stretch int64 // value of slot.number when the granted counter was last reset
 	granted int64 // bytes that grantJSON has counted
 }
 
@@ -43,8 +43,8 @@ func shortHash(s string) uint32 {
 	return h ^ h>>16
 }
 
-// freeBodies is the number of maximum-size bodies that a script may parse or serialize between two waits before that
-// time is charged to its CPU limit.
+// freeBodies limits how much JSON processing is exempt from the CPU limit, as a multiple of Limits.Body or DefaultBody,
+// whichever is larger. The allowance is renewed each time the script waits.
 const freeBodies = 8
 
 // grantJSON reports whether parsing or writing size bytes is exempt from the CPU limit. The allowance is finite, so

@@ -17,7 +17,7 @@ var plainByte = func() (table [256]bool) {
 	return table
 }()
 
-// asciiEnd returns the end of the run of plain bytes at text[i]. It tests eight bytes at a time.
+// asciiEnd returns the index of the first byte at or after i that is not in plainByte. It tests eight bytes at a time.
 func asciiEnd(text string, i int) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; i+8 <= len(text); i += 8 {
@@ -57,8 +57,8 @@ func (p *jsonParser) stringValue() goja.Value {
 	start := p.pos
 	s, inText := p.str()
 	switch {
-	case !inText && p.half:
-		return p.vm.fromWide(s)
+	case !inText && p.surrogate:
+		return p.vm.fromWTF8(s)
 	case !inText:
 		return p.vm.rt.ToValue(s)
 	case len(s) > maxInternedLen:
@@ -104,8 +104,8 @@ func (p *jsonParser) str() (s string, inText bool) {
 
 func (p *jsonParser) writeRune(b *strings.Builder, r rune) {
 	if utf16.IsSurrogate(r) {
-		p.half = true
-		writeHalf(b, r)
+		p.surrogate = true
+		writeSurrogate(b, r)
 		return
 	}
 	b.WriteRune(r)
@@ -175,7 +175,8 @@ const (
 	maxInternedLen = 32
 )
 
-// intern returns a copy of s that does not retain a larger string.
+// intern returns a copy of s, so that the result does not keep the whole input in memory. Equal strings may share a
+// copy.
 func (vm *VM) intern(s string) string {
 	if t, ok := vm.interned[s]; ok {
 		return t
@@ -201,10 +202,10 @@ func (w *jsonWriter) quote(text string) {
 			w.buf = append(w.buf, text[start:i]...)
 			w.char(rune(c))
 			start = i + 1
-		case c == halfByte && halfAt(text, i) != 0:
+		case c == surrogateByte && surrogateAt(text, i) != 0:
 			w.buf = append(w.buf, text[start:i]...)
-			w.escape(halfAt(text, i))
-			start = i + halfLen
+			w.escape(surrogateAt(text, i))
+			start = i + surrogateLen
 		}
 	}
 	w.buf = append(append(w.buf, text[start:]...), '"')

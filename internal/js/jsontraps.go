@@ -7,8 +7,8 @@ import (
 	"github.com/dop251/goja"
 )
 
-// setTraps routes the operations on string keys to n. Those on symbols and on the
-// prototype go to the target.
+// setTraps installs the proxy traps that forward operations on string keys to n. Operations on symbol keys and on the
+// prototype go directly to the proxy's target.
 func (n *lazyJSON) setTraps() {
 	n.traps = goja.ProxyTrapConfig{
 		Get:                      n.get,
@@ -70,7 +70,7 @@ func (n *lazyJSON) set(target *goja.Object, key string, v, receiver goja.Value) 
 	return n.vm.reflector().set.call(target, n.vm.rt.ToValue(key), v, receiver).ToBoolean()
 }
 
-// assign performs an assignment if it can without filling the target, and reports whether it did.
+// assign tries to set a property without parsing the other entries, and reports whether it succeeded.
 func (n *lazyJSON) assign(key string, v goja.Value) bool {
 	if n.isLength(key) {
 		if !goja.IsNumber(v) {
@@ -87,7 +87,8 @@ func (n *lazyJSON) assign(key string, v goja.Value) bool {
 		n.replace(i, v)
 		return true
 	}
-	if n.array && arrayIndex(key) != int64(n.length()) || n.vm.inherits(n.target, key) { // an inherited property may be a setter
+	// An array can only be appended to here. Inherited properties are excluded too, because they may have a setter.
+	if n.array && arrayIndex(key) != int64(n.length()) || n.vm.inherits(n.target, key) {
 		return false
 	}
 	n.open()
@@ -129,7 +130,7 @@ func (n *lazyJSON) define(target *goja.Object, key string, d goja.PropertyDescri
 	return n.vm.reflector().defineProperty.call(target, rt.ToValue(key), descriptor).ToBoolean()
 }
 
-// reflector has the functions of Reflect that traps need.
+// reflector holds the JavaScript Reflect functions that the proxy traps use.
 type reflector struct {
 	get, has, set, defineProperty, ownKeys, preventExtensions reflectFunc
 }
@@ -164,7 +165,8 @@ func (vm *VM) reflector() *reflector {
 	return s.reflector
 }
 
-// inherits implements the "in" operator, for objects whose own properties do not matter.
+// inherits evaluates "key in obj". Callers use it to test for inherited properties, although it also finds own
+// properties.
 func (vm *VM) inherits(obj *goja.Object, key string) bool {
 	return vm.reflector().has.call(obj, vm.rt.ToValue(key)).ToBoolean()
 }
@@ -190,7 +192,7 @@ func lazyTraps(obj *goja.Object) *goja.ProxyTrapConfig {
 	return traps
 }
 
-// lazyOf returns the lazy value that obj is the proxy of, or nil.
+// lazyOf returns the lazyJSON behind the proxy obj, or nil if there is none.
 func (vm *VM) lazyOf(obj *goja.Object) (n *lazyJSON) {
 	if traps := lazyTraps(obj); traps != nil {
 		traps.Apply(nil, nil, nil)

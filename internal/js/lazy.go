@@ -73,10 +73,11 @@ func (o *lazyObject) declares(key string) bool {
 	return slices.ContainsFunc(o.exports, func(x Export) bool { return x.Name == key })
 }
 
-// hostModules is the key of the cache of host module objects in VM.Value.
+// hostModules is the [VM.Value] key under which host module objects are cached.
 type hostModules struct{}
 
-// hostExport is called by a bundle to get an export of a host module or, without a second argument, the module object.
+// hostExport implements a bundle's imports of host modules. Its JavaScript arguments are the module name and the export
+// name. Without an export name, it returns the whole module object.
 func (vm *VM) hostExport(call goja.FunctionCall) goja.Value {
 	name := call.Argument(0).String()
 	m := vm.engine.modules[name]

@@ -7,8 +7,9 @@ import (
 	"github.com/dop251/goja"
 )
 
-// lazyBuiltins holds the limited built-in methods of an object until a script first accesses them. It is inserted into
-// the prototype chain directly above that object, and is hidden from reflection; see reveal.
+// lazyBuiltins defers the installation of limits on an object's built-in methods. The methods are removed from the
+// object and held here until a script first accesses them. A lazyBuiltins is inserted as the object's prototype, but is
+// hidden from reflection; see [VM.reveal].
 type lazyBuiltins struct {
 	vm          *VM
 	owner, self *goja.Object
@@ -39,8 +40,8 @@ func (vm *VM) hide(o *goja.Object, list []builtinLimit) error {
 	return errors.Join(c.self.SetPrototype(o.Prototype()), o.SetPrototype(c.self))
 }
 
-// Get restores a built-in to its owner, with its limit installed. goja also calls it for every array hole, so its
-// checkpoint makes built-ins that iterate over holes interruptible.
+// Get moves the named built-in back to its object, with its limit installed. Get also checks for an interrupt. goja
+// calls it for every missing array element, so this check makes loops over sparse arrays interruptible.
 func (c *lazyBuiltins) Get(name string) goja.Value {
 	c.vm.checkpoint()
 	i := c.index(name)
@@ -68,8 +69,8 @@ func (c *lazyBuiltins) Set(string, goja.Value) bool { return false }
 func (c *lazyBuiltins) Delete(string) bool          { return true }
 func (c *lazyBuiltins) Keys() []string              { return nil }
 
-// reveal installs lazy properties on v before reflection inspects it: the one named by key, or all if key is not a
-// string. On the global object it installs only a named property.
+// reveal installs the lazy properties of v, so that reflection sees them as own properties. If key is a string, only
+// that property is installed. Otherwise all are installed, unless v is the global object.
 func (vm *VM) reveal(v, key goja.Value) {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -88,7 +89,7 @@ func (vm *VM) reveal(v, key goja.Value) {
 		name, one := key.(goja.String)
 		for _, m := range slices.Clone(c.hidden) {
 			if !one || name.String() == m.name {
-				obj.Get(m.name) // not c.Get, which would replace what the script has assigned
+				obj.Get(m.name) // calling c.Get directly would overwrite a value that the script has assigned
 			}
 		}
 	}

@@ -17,8 +17,8 @@ type Limits struct {
 	// Heap is how far one call may make the heap grow, in bytes. It is also the budget for the large bodies that
 	// all calls buffer together; see [Bodies]. Default: 256 MiB.
 	Heap uint64
-	// VMs is how many virtual machines one route may borrow from a pool at a time. All routes together
-	// share four times as many; see [Pool.GetFor]. Default: 1024.
+	// VMs is the maximum number of virtual machines that one route may borrow from a pool at a time. The limit for all
+	// routes together is four times this number; see [Pool.GetFor]. Default: 1024.
 	VMs int
 	// Body is the most bytes of a body that a script may buffer. Host modules enforce it. Default: 10 MiB.
 	Body int64

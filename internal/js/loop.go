@@ -9,15 +9,15 @@ import (
 	"github.com/dop251/goja"
 )
 
-// loop is the event loop of a call: completions of Go work, and timers. It has no goroutine; it runs inside Start,
-// Resume and Wait.
+// loop is the event loop of a call. It runs timers and completions, which are the callbacks of finished Go work. It has
+// no goroutine of its own, and runs inside Start, Resume and Wait.
 type loop struct {
 	mu    sync.Mutex
 	queue []completion  // completions that are ready to run
 	epoch uint64        // incremented by reset, so that late completions of an ended call are dropped
 	wake  chan struct{} // capacity 1; signals a non-empty queue; created on first use
 
-	// The rest belongs to the VM's goroutine.
+	// The remaining fields are used only by the VM's goroutine.
 	batch    []completion // completions taken from queue
 	head     int          // index in batch of the next completion to run
 	pending  int          // number of completions that are reserved but have not run
@@ -28,10 +28,9 @@ type loop struct {
 
 type completion func()
 
-// Pending reserves a completion: until settle is called, the running call
-// counts as waiting. settle must be called exactly once, from any goroutine;
-// fn then runs on the loop, where it may use the VM. If the call has ended by
-// then, fn is dropped and the VM retired. Calling Pending outside of a call panics.
+// Pending registers an asynchronous operation that the running call may wait for. When the operation finishes, call
+// settle exactly once, from any goroutine. fn then runs on the event loop, where it may use the VM. If the call ends
+// first, fn is dropped and the VM is not reused. Pending panics outside a call.
 func (vm *VM) Pending() (settle func(fn func())) {
 	if !vm.active {
 		panic("js: Pending outside of a call")
@@ -59,15 +58,17 @@ func (vm *VM) Pending() (settle func(fn func())) {
 	}
 }
 
-// Subscribe is like [VM.Pending] for an event that need not occur, so a call may end without it.
+// Subscribe is like [VM.Pending], but for an event that may never occur. The VM can be reused even if the call ends
+// before the event.
 func Subscribe(vm *VM) (settle func(fn func())) {
 	settle, waive := vm.waivable()
 	waive()
 	return settle
 }
 
-// waivable is like [VM.Pending], but also returns waive, which lets the call end without the completion. waive returns
-// false if the completion has already run or been waived, or if the call has ended.
+// waivable is like [VM.Pending], but also returns a waive function. After waive is called, the operation no longer
+// counts as unfinished work. waive returns false if the operation has already completed or been waived, or if the call
+// has ended.
 func (vm *VM) waivable() (settle func(fn func()), waive func() bool) {
 	l, pending, epoch, needed := &vm.loop, vm.Pending(), vm.loop.epoch, true
 	settle = func(fn func()) {
@@ -143,7 +144,7 @@ func (l *loop) ready() bool {
 	return len(l.queue) > 0
 }
 
-// outstanding reports whether anything can still become ready.
+// outstanding reports whether any operation or timer is still pending.
 func (l *loop) outstanding() bool { return l.pending > 0 || len(*l.nextTimers()) > 0 }
 
 // wait blocks until something has become ready or ctx is done.
@@ -178,8 +179,8 @@ func (l *loop) reset() {
 	l.batch, l.head, l.pending, l.waived, l.reserved = l.batch[:0], 0, 0, 0, false
 }
 
-// WaitUntil is like [Run.Wait], but also returns when the run is about to block and enough returns true. It reports
-// whether the run has settled.
+// WaitUntil is like [Run.Wait], but can stop early. It calls the given function each time it is about to block, and
+// stops if the function returns true. It reports whether the run has settled.
 func (r *Run) WaitUntil(enough func() bool) bool {
 	for !r.Resume() {
 		if enough() {

@@ -15,11 +15,11 @@ const (
 	// matchLimit is the maximum wall time of one match, regardless of the script's CPU limit. It applies to the whole
 	// process: goja compiles with regexp2's package-level defaults.
 	matchLimit = 2 * DefaultCPU
-	// matchPeriod is the resolution of regexp2's clock, by which a match may overrun. The clock runs only during a
-	// match and for a second afterwards.
+	// matchPeriod is the resolution of regexp2's timeout clock. A match may exceed matchLimit by this much. The clock
+	// runs only during a match and for a second afterwards.
 	matchPeriod = 20 * time.Millisecond
-	// matchStack is the size of the backtracking stack of one match, in machine words. A repeated group needs
-	// several for each repetition, so regexp2's default is exhausted by a valid input of some 20 KB.
+	// matchStack is the maximum size of a match's backtracking stack, in machine words. regexp2's default is too small:
+	// each repetition of a group takes several words, so a valid input of about 20 KB can exhaust it.
 	matchStack = 16 << 20
 )
 
@@ -54,7 +54,7 @@ func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.Func
 	}
 }
 
-// matchTimeLimit names matchLimit in an error.
+// matchTimeLimit describes matchLimit for use in an error message.
 func matchTimeLimit() string { return "the time limit of " + matchLimit.String() }
 
 // stopMatch stops the script because a match exceeded the named limit.
@@ -85,10 +85,10 @@ func tryMatch(exec func(goja.FunctionCall) goja.Value, call goja.FunctionCall) (
 	return exec(call), nil
 }
 
-// rejects reports whether Go's engine, which takes linear time, finds no match in text; see [regex.Linear].
+// rejects reports whether re is certain not to match text. It uses Go's linear-time regexp engine; see [regex.Linear].
 func (vm *VM) rejects(m *regexMatcher, re *goja.Object, text goja.Value) bool {
 	s, ok := text.(goja.String)
-	// A search from a nonzero lastIndex would rescan the whole string.
+	// Skip the check if lastIndex is not zero. Otherwise, each step of a global search would rescan the whole string.
 	if m.linear == nil || !ok || !re.Get("lastIndex").StrictEquals(vm.rt.ToValue(0)) {
 		return false
 	}

@@ -73,9 +73,9 @@ func (vm *VM) prepare() error {
 	return vm.installGlobals()
 }
 
-// refuseParsing returns a parser option that throws. goja applies the options before eval or a Function constructor
-// parses, so no code is ever compiled from a string: crafted input can make the parser overflow the Go stack and crash
-// the process. The option's parameter type is unexported, hence reflect.
+// refuseParsing returns a parser option that throws when it is applied. goja applies its parser options in eval and the
+// Function constructor, so this disables both. They are unsafe because crafted input can overflow the Go stack in the
+// parser and crash the process. The option is built with reflection because its parameter type is unexported.
 func (vm *VM) refuseParsing() parser.Option {
 	t := reflect.TypeFor[parser.Option]()
 	return reflect.MakeFunc(t, func([]reflect.Value) []reflect.Value {
@@ -86,7 +86,7 @@ func (vm *VM) refuseParsing() parser.Option {
 	}).Interface().(parser.Option)
 }
 
-// bundleArg is the object that a bundle is called with.
+// bundleArg is the argument of a bundle's outermost function. It provides the host modules and receives the hooks.
 type bundleArg struct {
 	vm  *VM
 	obj *goja.Object
@@ -137,7 +137,8 @@ func (b *bundleArg) touched() bool {
 	return v != nil && v.ToBoolean()
 }
 
-// data serializes the export for Program.Data. A toJSON method may fail the run.
+// data serializes the export that [Program.Data] returns. This may run the script's toJSON methods, which can cause r
+// to fail.
 func (b *bundleArg) data(r *Run) (data []byte) {
 	_ = r.Do(func() error {
 		v, _ := b.find(b.vm.engine.data)

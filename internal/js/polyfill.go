@@ -8,33 +8,36 @@ import (
 	"github.com/dop251/goja"
 )
 
-// Polyfills are installed when a script first uses the global or method that they belong to, never based on the
-// script's source.
+// A polyfill is installed at run time, when a script first uses the global or method that it implements. The script's
+// source is never scanned to decide which polyfills are needed.
 
 //go:embed polyfill/*.js polyfill/intl.txt
 var polyfillFiles embed.FS
 
-// scriptedPrograms caches the compiled polyfill files by name.
-var scriptedPrograms sync.Map //nolint:gochecknoglobals // a cache
+// polyfillPrograms caches the compiled polyfill files by name.
+var polyfillPrograms sync.Map //nolint:gochecknoglobals // a cache
 
-// scripted runs a polyfill file as the body of a function with the parameter host, and returns its result.
+// scripted runs a polyfill file as a function body and returns its result. The file can access the given value as the
+// variable "host".
 func (vm *VM) scripted(file string, host goja.Value) goja.Value {
-	prog, ok := scriptedPrograms.Load(file)
+	prog, ok := polyfillPrograms.Load(file)
 	if !ok {
 		code, err := polyfillFiles.ReadFile("polyfill/" + file)
 		if err != nil {
 			panic(err) // reading an embedded file cannot fail
 		}
-		prog, _ = scriptedPrograms.LoadOrStore(file, goja.MustCompile(file, "((host) => {"+string(code)+"})", true))
+		prog, _ = polyfillPrograms.LoadOrStore(file, goja.MustCompile(file, "((host) => {"+string(code)+"})", true))
 	}
 	fn, _ := goja.AssertFunction(must(vm.rt.RunProgram(prog.(*goja.Program))))
 	return must(fn(goja.Undefined(), host))
 }
 
-// polyfill names a polyfill file that returns an object of methods. It is also that object's key in VM.Value.
+// polyfill is the name of a JavaScript file that returns an object of methods. It also serves as the [VM.Value] key
+// under which that object is cached.
 type polyfill string
 
-// method returns a native function that loads the file when it is first called, and calls the method with that key.
+// method returns a native function that forwards to the polyfill's method named key. The polyfill is loaded on the
+// first call.
 func (p polyfill) method(vm *VM, key string) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
 		methods := vm.Value(p, func(vm *VM) any { return vm.scripted(string(p), goja.Undefined()) }).(*goja.Object)
@@ -49,7 +52,8 @@ const (
 	localePolyfill   polyfill = "locale.js"
 )
 
-// newSymbol makes Symbol, with the symbols that esbuild's helpers for "using" look up.
+// newSymbol creates the global Symbol. It adds the well-known symbols that esbuild needs to implement "using"
+// declarations.
 func newSymbol(vm *VM) goja.Value {
 	class := vm.builtin("Symbol")
 	for _, name := range [...]string{"dispose", "asyncDispose"} {
@@ -61,10 +65,10 @@ func newSymbol(vm *VM) goja.Value {
 	return class
 }
 
-// errorNames are Error and the classes that inherit its static members.
+// errorNames lists the Error class and its built-in subclasses, which inherit its static members.
 var errorNames = []string{"Error", "AggregateError", "EvalError", "RangeError", "ReferenceError", "SyntaxError", "TypeError", "URIError"}
 
-// newErrorClass returns a factory for the named error class, with V8's captureStackTrace.
+// newErrorClass returns a function that sets up the named error class, including V8's Error.captureStackTrace.
 func newErrorClass(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		if base := vm.builtin("Error"); base.Get("captureStackTrace") == nil {
@@ -75,7 +79,8 @@ func newErrorClass(name string) func(*VM) goja.Value {
 	}
 }
 
-// addLegacyAccessors adds __defineGetter__ and its three siblings to Object.prototype.
+// addLegacyAccessors adds __defineGetter__, __defineSetter__, __lookupGetter__ and __lookupSetter__ to
+// Object.prototype.
 func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
 	add := func(name string, arity int) error {
 		return vm.method(proto, name, arity, accessorPolyfill.method(vm, name))
@@ -83,7 +88,8 @@ func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
 	return errors.Join(add("__defineGetter__", 2), add("__defineSetter__", 2), add("__lookupGetter__", 1), add("__lookupSetter__", 1))
 }
 
-// localizeNumbers makes toLocaleString of Number or BigInt use Intl. goja treats the locale as a radix.
+// localizeNumbers replaces the toLocaleString method of Number or BigInt with a version based on Intl. goja's version
+// wrongly treats the locale argument as a radix.
 func (vm *VM) localizeNumbers(class string) error {
 	return vm.method(vm.builtin(class).Get("prototype").(*goja.Object), "toLocaleString", 0, localePolyfill.method(vm, class))
 }

@@ -17,8 +17,8 @@ const (
 	poolWait = time.Second
 	// poolIdle is how long an idle VM is kept.
 	poolIdle = time.Minute
-	// poolUses is the number of calls after which a VM is replaced, so that a module that leaks into its variables
-	// cannot grow forever.
+	// poolUses is the number of calls after which a VM is replaced. This limits the effect of memory leaks in module
+	// variables.
 	poolUses = 100000
 )
 
@@ -58,13 +58,14 @@ func (e *Engine) NewPool(p *Program, lim Limits, log *zap.Logger) *Pool {
 // Get is like [Pool.GetFor] for a caller without a route.
 func (p *Pool) Get(ctx context.Context) (*VM, error) { return p.GetFor(ctx, "") }
 
-// GetFor returns a VM for the caller's exclusive use. If route has used up its [share], it waits for up to a second.
+// GetFor returns a VM for the caller's exclusive use. If the route has reached its VM limit, GetFor waits for up to a
+// second.
 //
-// If no VM is idle, GetFor creates one, which runs the top level of the modules. That can be slow, so a pool uses at
-// most half of the processors for it. Other callers queue, and take whichever comes first: a returned VM, or their turn
-// to create one. A burst thus creates only as many VMs as it needs.
+// If no VM is idle, GetFor creates one and runs the modules' top-level code. This can be slow, so a pool uses at most
+// half of the processors to create VMs. Further callers wait until a VM is returned or until it is their turn to create
+// one. A burst of requests therefore creates only as many VMs as it needs.
 //
-// The error is an *Error, of kind Busy if a wait timed out.
+// The error is an *Error. Its kind is Busy if a wait timed out.
 func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	p.mu.Lock()
 	s := p.shareOf(route)
@@ -103,7 +104,8 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	return vm, nil
 }
 
-// create creates a VM for a caller that is counted in p.creating. It then lets the next waiting caller create one.
+// create creates a VM, and then lets the next waiting caller create one. The caller must already be counted in
+// p.creating.
 func (p *Pool) create(ctx context.Context, s *share) (*VM, error) {
 	p.engine.reserve(p)
 	vm, err := p.engine.newVM(ctx, p.prog, p.limits, p.log)
@@ -207,8 +209,8 @@ func (p *Pool) Put(vm *VM) {
 	p.takeBack(s)
 }
 
-// discard releases a VM that will not run again, and collects its garbage if it was interrupted. Whatever the reason
-// for the interrupt, a script that allocates constantly leaves several times the live heap behind.
+// discard releases a VM that will not run again. If the script was interrupted for any reason, discard may also force a
+// garbage collection. A script that allocates in a loop can leave garbage of several times the size of the live heap.
 func (e *Engine) discard(vm *VM) {
 	e.dog.remove(&vm.slot)
 	if vm.slot.fired != 0 || vm.runaways > 0 {
@@ -219,7 +221,8 @@ func (e *Engine) discard(vm *VM) {
 	}
 }
 
-// forget drops a dead VM's references to script memory, so that it can be collected while the VM is still referenced.
+// forget clears a discarded VM's references to the script's memory. That memory can then be garbage collected even if
+// the VM itself is still referenced.
 func (vm *VM) forget() {
 	vm.scriptMemory, vm.loop.timers = scriptMemory{}, timers{}
 }
@@ -242,7 +245,7 @@ func (p *Pool) trim() {
 	p.trimmer.Reset(max(time.Until(p.idle[0].idleSince.Add(poolIdle)), time.Second))
 }
 
-// drop discards the n least recently used idle VMs. p.mu is held.
+// drop discards the n least recently used idle VMs. p.mu must be held.
 func (p *Pool) drop(n int) {
 	for _, vm := range p.idle[:n] {
 		p.engine.dog.remove(&vm.slot)

@@ -44,7 +44,7 @@ func (vm *VM) thrown(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
 	return e
 }
 
-// describe fills in message and stack.
+// describe sets the message and stack trace of e from the thrown value v.
 func (vm *VM) describe(e *Error, v goja.Value) {
 	obj, ok := v.(*goja.Object)
 	if !ok || obj.ClassName() != "Error" {
@@ -60,8 +60,9 @@ func (vm *VM) describe(e *Error, v goja.Value) {
 // cleanStack removes goja's bytecode offsets from a stack trace.
 func cleanStack(s string) string { return framePC.ReplaceAllString(s, ":$1:$2") }
 
-// parseStack extracts the frames of a stack trace, and the position of the first one that is in a module. For an Error
-// subclass, it skips the leading super calls, which do not show where the error was created.
+// parseStack sets the stack and position of e from a stack trace. The position comes from the first frame that is in a
+// module. For a subclass of Error, the leading super() calls are skipped, because they do not show where the error was
+// created.
 func (vm *VM) parseStack(e *Error, stack string) {
 	var frames []string
 	inside := true // still in the constructor chain
@@ -90,7 +91,7 @@ func (vm *VM) parseStack(e *Error, stack string) {
 	e.Stack = strings.Join(frames, "\n")
 }
 
-// locate fills in position and stack from frames.
+// locate sets the position and stack trace of e from frames.
 func (vm *VM) locate(e *Error, frames []goja.StackFrame) {
 	var lines []string
 	for i := range frames {
@@ -130,7 +131,7 @@ func (vm *VM) caller() []goja.StackFrame {
 	return vm.rt.CaptureCallStack(2, make([]goja.StackFrame, 0, 2))
 }
 
-// calledAt records the call site of the function that failed with obj.
+// calledAt records where the script called the asynchronous function that produced the error object obj.
 func (vm *VM) calledAt(obj *goja.Object, caller []goja.StackFrame) {
 	if c := vm.causeOf(obj); c != nil && c.caller == nil {
 		c.caller = caller

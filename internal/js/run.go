@@ -31,7 +31,7 @@ func (vm *VM) Start(ctx context.Context, hook int, scope any, args ...goja.Value
 		return r.fail(vm.missing(hook))
 	}
 	var argv []goja.Value
-	if len(args) <= len(vm.args) { // the usual case; args then stays on the caller's stack
+	if len(args) <= len(vm.args) { // copying to vm.args keeps args from escaping to the heap
 		argv = vm.args[:copy(vm.args[:], args)]
 	} else {
 		argv = append(argv, args...)
@@ -50,7 +50,7 @@ func (vm *VM) StartWith(ctx context.Context, hook int, scope any, args func() []
 	return r.start(func(this goja.Value, _ ...goja.Value) (goja.Value, error) { return fn(this, args()...) }, nil)
 }
 
-// missing is the error for a hook that the program does not have.
+// missing returns the error for a hook that the program does not define.
 func (vm *VM) missing(hook int) *Error {
 	return &Error{Kind: NotFunction, Message: vm.engine.hooks[hook].name + " is not exported"}
 }
@@ -89,7 +89,7 @@ func (r *Run) first(fn goja.Callable, args []goja.Value) {
 	switch {
 	case err != nil:
 		r.fail(r.vm.failure(err, Throw))
-	case !r.done: // unless a native function has already failed the run
+	case !r.done: // r.done is set if a native function has already failed the run
 		r.returned(v)
 		r.turn()
 	}
@@ -194,7 +194,7 @@ func (r *Run) turn() {
 // Done reports whether the call has settled, failed or been interrupted.
 func (r *Run) Done() bool { return r.done }
 
-// Resume runs any ready completions and timers without blocking, and returns Done.
+// Resume runs any ready completions and timers without blocking. It reports whether the call is done.
 func (r *Run) Resume() bool {
 	if r.done {
 		return true
@@ -218,7 +218,7 @@ func (r *Run) Resume() bool {
 // Wait runs the call until it settles, times out or is canceled, and returns its result. The error is an *Error.
 func (r *Run) Wait() (goja.Value, error) { return r.WaitEach(nil) }
 
-// WaitEach is like Wait, but calls before, if it is not nil, each time it is about to block.
+// WaitEach is like Wait, but calls the given function each time it is about to block. The function may be nil.
 func (r *Run) WaitEach(before func()) (goja.Value, error) {
 	for !r.Resume() {
 		if before != nil {

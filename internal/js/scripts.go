@@ -15,8 +15,9 @@ import (
 // configuration can reuse the code compiled while planning it.
 const keepUnused = 2 * time.Minute
 
-// recent is a cache of weak references, keyed by content hash: a value stays cached while it is referenced elsewhere.
-// In addition, the newest maxPrograms values are kept alive for the duration keepUnused.
+// recent is a cache of weak references, keyed by content hash. A value stays cached while it is referenced elsewhere.
+// The cache also holds strong references to its newest values, limited in number by maxPrograms and in age by
+// keepUnused.
 type recent[T any] struct {
 	index *sync.Map // holds weak.Pointer[T] values; allocated separately so that cleanups do not retain ring
 	ring  [maxPrograms]atomic.Pointer[T]
@@ -45,8 +46,8 @@ func (r *recent[T]) put(key [32]byte, v *T) {
 	})
 }
 
-// script compiles sources, or returns the cached result. If the entry imports only host modules, it is cached by its
-// own content alone, so it is compiled once regardless of the other sources.
+// script compiles sources, or returns a cached result. If the entry module imports only host modules, the other sources
+// cannot affect the result and are left out of the cache key.
 func (e *Engine) script(sources []Source, stubs bool) (*compiler.Script, error) {
 	const (
 		closed = iota

@@ -2,14 +2,14 @@ package js
 
 import "slices"
 
-// share counts the VMs that one route has borrowed from a pool. Routes with the same modules use the same pool, but
-// a route whose upstream hangs must not take the VMs of the others.
+// share counts the VMs that one route has borrowed from a pool. Routes with the same modules use the same pool.
+// Counting per route prevents a route with a hanging upstream from taking all the VMs.
 type share struct {
 	lent    int
 	waiting queue
 }
 
-// shareOf returns the share of a route. p.mu is held.
+// shareOf returns the share of a route. p.mu must be held.
 func (p *Pool) shareOf(route string) *share {
 	s := p.shares[route]
 	if s == nil {
@@ -22,9 +22,9 @@ func (p *Pool) shareOf(route string) *share {
 	return s
 }
 
-// lend reserves a VM for a route, and reports whether the limits allowed it. The route must hold fewer VMs than the
-// engine has left, so that several overloaded routes still leave some VMs free. A route's first VM is never denied.
-// p.mu must be held.
+// lend reserves a VM for a route, and reports whether the limits allowed it. A route always gets its first VM. After
+// that, its VM count must be below both Limits.VMs and the engine's remaining capacity. The second condition keeps some
+// VMs available even when several routes are overloaded. p.mu must be held.
 func (p *Pool) lend(s *share) bool {
 	left := p.engine.vmMax.Load() - p.engine.lent.Load()
 	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= left) {
@@ -35,7 +35,7 @@ func (p *Pool) lend(s *share) bool {
 	return true
 }
 
-// takeBack releases one of the reservations of s, and admits waiting callers. p.mu is held.
+// takeBack releases one of the reservations of s, and admits waiting callers. p.mu must be held.
 func (p *Pool) takeBack(s *share) {
 	s.lent--
 	p.engine.lent.Add(-1)

@@ -7,12 +7,17 @@ import (
 	"time"
 )
 
-// slot is the watchdog's state for one VM. A stretch is a period in which a script runs without waiting.
+// slot is the watchdog's state for one VM. CPU time is limited per stretch, which is a period in which a script runs
+// without waiting.
 //
-// The stretch field synchronizes the two goroutines. It is 0 while no script is running, the number of the current
-// stretch while one is, and the negated number while the watchdog accesses the other fields. If leave finds it
-// negative, it waits for mu, so that the VM's goroutine owns the fields again and a late interrupt never leaks into the
-// next call.
+// The stretch field synchronizes the VM's goroutine with the watchdog:
+//
+//   - 0 means that no script is running.
+//   - n > 0 means that stretch number n is running.
+//   - -n means that the watchdog is inspecting stretch n and may access the other fields.
+//
+// If [slot.leave] finds a negative value, it waits on mu for the inspection to end. The VM's goroutine then owns the
+// fields again, and a late interrupt cannot affect the next call.
 type slot struct {
 	stretch atomic.Int64
 	dog     *watchdog
@@ -21,14 +26,14 @@ type slot struct {
 	mu    sync.Mutex // held while stretch is negative
 	fired Kind       // reason for the interrupt, or 0
 
-	// Set by the VM's goroutine while stretch is 0.
+	// The VM's goroutine sets these fields only while no script is running.
 	number  int64           // sequence number of the latest stretch
 	ctx     context.Context // context of the call; may be nil
 	cpu     time.Duration   // CPU limit of one stretch
 	timeout time.Duration   // limit of the call, in wall time
 	heap    uint64          // limit on heap growth, in bytes
 	working bool            // whether Go work that is exempt from the CPU limit is running
-	seen    sighting
+	seen    callTiming
 
 	buffered atomic.Int64 // bytes of bodies that the call has read; see allowance.go
 	chunks   atomic.Int64 // number of stream chunks processed in this stretch
@@ -37,8 +42,8 @@ type slot struct {
 	measured bool // the heap was read when this stretch began
 }
 
-// sighting is the watchdog's record of a call, from the first tick that found the call running.
-type sighting struct {
+// callTiming holds the times that the watchdog has recorded for a call. It is zero until a tick finds the call running.
+type callTiming struct {
 	at    time.Duration // time of the first tick that saw the call, or 0 if none has
 	last  int64         // the stretch seen most recently
 	spent time.Duration // CPU time charged to that stretch
@@ -47,13 +52,14 @@ type sighting struct {
 // begin resets the slot for a new call.
 func (s *slot) begin(ctx context.Context) {
 	s.dog.wake()
-	s.ctx, s.seen, s.growth = ctx, sighting{}, newGrowth(s.dog.baseline.Load())
+	s.ctx, s.seen, s.growth = ctx, callTiming{}, newGrowth(s.dog.baseline.Load())
 	s.buffered.Store(0)
 	s.streamed = 0
 }
 
-// enter marks the start of a stretch. The watchdog's ticks miss most short stretches. So if the heap has grown since
-// the call began, its size is read here and again in measure.
+// enter marks the start of a stretch, a period in which the script runs without waiting. Most stretches are too short
+// for the watchdog to see. So if the heap has grown since the call began, enter reads its size, and [slot.measure]
+// reads it again at the end of the stretch.
 func (s *slot) enter() {
 	s.number++
 	if s.chunks.Load() != 0 && s.fired == 0 { // after an interrupt, keep the count for the error message
@@ -66,8 +72,8 @@ func (s *slot) enter() {
 	s.resume()
 }
 
-// measure interrupts the script if it has used too much memory. It is called after leave, when the script is about to
-// wait.
+// measure interrupts the script if it has used too much memory. It is called after [slot.leave], when the script is
+// about to wait.
 func (s *slot) measure() (fired Kind) {
 	if !s.measured {
 		return 0
@@ -79,23 +85,23 @@ func (s *slot) measure() (fired Kind) {
 	return s.fired
 }
 
-// restart ends the running stretch and begins another.
+// restart begins a new stretch, which resets the CPU time charged to the script.
 func (s *slot) restart() {
 	s.leave()
 	s.enter()
 }
 
-// resume continues the last stretch.
+// resume marks the script as running again, without resetting its CPU time.
 func (s *slot) resume() {
 	s.stretch.Store(s.number)
 	s.dog.wake()
 }
 
-// leave ends or pauses a stretch, and returns the reason that the script was interrupted, or 0.
+// leave marks the script as not running. It returns the reason that the script was interrupted, or 0.
 func (s *slot) leave() (fired Kind) {
 	if s.stretch.Swap(0) >= 0 {
-		// The watchdog is not inspecting the slot. It writes fired only during an inspection, and the last one happened
-		// before this swap.
+		// s.fired can be read without the lock. The watchdog writes it only during an inspection, and the swap shows
+		// that no inspection is in progress.
 		return s.fired
 	}
 	s.mu.Lock()
@@ -142,9 +148,9 @@ func (s *slot) work(fn func()) {
 	fn()
 }
 
-// inspect interrupts the script if it has exceeded a limit. If the stretch was already running at the previous tick,
-// inspect first adds share to its CPU time. suspects is the number of goroutines that may have grown the heap since the
-// previous tick.
+// inspect interrupts the script if it has exceeded a limit. share is the script's estimated CPU time since the previous
+// tick. It is charged only if the same stretch was already running at that tick. suspects is the number of goroutines
+// that may have grown the heap since then.
 func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspects int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,7 +162,7 @@ func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspec
 		seen.at = s.dog.last.real
 	}
 	if seen.last != stretch && !s.measured {
-		suspects = 0 // the growth may be older than the stretch
+		suspects = 0 // do not charge the script: the heap may have grown before this stretch began
 	}
 	if s.fired == 0 { // after an interrupt, the VM reads s.growth for the error message
 		s.growth.observe(heap, suspects)
@@ -173,7 +179,7 @@ func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspec
 			s.fire(kind)
 		}
 	}
-	s.stretch.CompareAndSwap(-stretch, stretch) // fails if leave has run and is waiting for mu
+	s.stretch.CompareAndSwap(-stretch, stretch) // fails if s.leave has reset the field and is waiting for s.mu
 }
 
 // verdict returns the limit that the script has exceeded, or 0.

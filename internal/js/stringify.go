@@ -10,15 +10,16 @@ import (
 	"github.com/dop251/goja"
 )
 
-// Stringify serializes v as JSON.stringify(v) does, and returns nil where that returns undefined. An exception, such as
-// from a cycle or a toJSON method, is returned as the error. A number from ParseJSON keeps its digits if its value
-// would otherwise change.
+// Stringify serializes v like JSON.stringify(v). It returns nil if JSON.stringify would return undefined. An exception,
+// such as from a cycle or a toJSON method, is returned as the error. A number from ParseJSON is written with its
+// original digits if formatting it as a float64 would change its value.
 func (vm *VM) Stringify(v goja.Value) ([]byte, error) {
 	w := jsonWriter{vm: vm}
 	return w.try(v)
 }
 
-// WriteJSON is like Stringify for forwarded data: every number from ParseJSON keeps its original literal, even 1.50.
+// WriteJSON is like Stringify, but writes every number from ParseJSON exactly as it was read. For example, 1.50 is not
+// shortened to 1.5. Use it for data that is being forwarded.
 func (vm *VM) WriteJSON(v goja.Value) ([]byte, error) {
 	w := jsonWriter{vm: vm, literals: true}
 	return w.try(v)
@@ -57,10 +58,10 @@ func (k jsonKey) value(vm *VM) goja.Value {
 	if k.index >= 0 {
 		return vm.rt.ToValue(strconv.FormatInt(k.index, 10))
 	}
-	return vm.fromWide(k.name)
+	return vm.fromWTF8(k.name)
 }
 
-// try is like text, but returns an exception as an error.
+// try is like [jsonWriter.text], but returns an exception as an error.
 func (w *jsonWriter) try(v goja.Value) (data []byte, err error) {
 	if ex := w.vm.rt.Try(func() { data = w.text(v) }); ex != nil {
 		return nil, ex
@@ -87,8 +88,8 @@ func (w *jsonWriter) text(v goja.Value) []byte {
 	return w.buf
 }
 
-// progress is called before size more bytes are written. Beyond minWork, writing is exempt from the CPU limit for as
-// long as grantJSON allows.
+// progress checks for an interrupt and enforces the output limit, before size more bytes are written. Once the output
+// reaches minWork bytes, it also exempts the writing from the CPU limit, for as long as grantJSON allows.
 func (w *jsonWriter) progress(size int) {
 	w.vm.checkpoint()
 	if uint64(len(w.buf)) > w.vm.limits.Heap {
@@ -101,15 +102,16 @@ func (w *jsonWriter) progress(size int) {
 	w.reserve(64) // append would grow a large buffer in many small steps
 }
 
-// call calls toJSON or the replacer, whose time is always charged to the CPU limit.
+// call calls a toJSON method or the replacer function. The time spent in this script code is always charged to the CPU
+// limit.
 func (w *jsonWriter) call(fn goja.Callable, this goja.Value, args ...goja.Value) goja.Value {
 	defer w.vm.setWorking(w.vm.slot.working)
 	w.vm.setWorking(false)
 	return must(fn(this, args...))
 }
 
-// value writes a value, and reports false if it is not written: undefined,
-// symbols and functions. holder may be nil if there is no replacer.
+// value writes v. For undefined, symbols and functions, it writes nothing and returns false. holder is the object that
+// contains v, and may be nil if there is no replacer.
 func (w *jsonWriter) value(holder *goja.Object, key jsonKey, v goja.Value) bool {
 	w.progress(0)
 	obj, _ := v.(*goja.Object)
@@ -158,7 +160,7 @@ func (w *jsonWriter) primitive(v goja.Value) bool {
 		return true
 	}
 	if s, ok := v.(goja.String); ok {
-		text := wide(s)
+		text := toWTF8(s)
 		w.progress(len(text))
 		w.quote(text)
 		return true
@@ -297,7 +299,7 @@ func (w *jsonWriter) elements(obj *goja.Object, outer string) {
 func (w *jsonWriter) properties(obj *goja.Object, outer string) {
 	keys := w.keys
 	if !w.selected {
-		keys = w.vm.wideKeys(obj)
+		keys = w.vm.keysWTF8(obj)
 	}
 	w.buf = append(w.buf, '{')
 	empty := true
@@ -312,7 +314,7 @@ func (w *jsonWriter) properties(obj *goja.Object, outer string) {
 		if w.gap != "" {
 			w.buf = append(w.buf, ' ')
 		}
-		if w.value(obj, named(key), w.vm.getWide(obj, key)) {
+		if w.value(obj, named(key), w.vm.getWTF8(obj, key)) {
 			empty = false
 		} else {
 			w.buf = w.buf[:before]

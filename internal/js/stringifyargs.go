@@ -8,7 +8,8 @@ import (
 	"github.com/dop251/goja"
 )
 
-// newJSONStringify creates JSON.stringify. goja's own is uninterruptible, has no output limit, and is slower.
+// newJSONStringify creates JSON.stringify. It replaces goja's version, which is slower, cannot be interrupted and has
+// no output limit.
 func (vm *VM) newJSONStringify() goja.Value {
 	return vm.Func("stringify", 3, func(call goja.FunctionCall) goja.Value {
 		w := jsonWriter{vm: vm, gap: vm.jsonGap(call.Argument(2))}
@@ -38,7 +39,7 @@ func (w *jsonWriter) selectKeys(list *goja.Object) {
 		if !isKey(v) {
 			continue
 		}
-		if key := wide(w.vm.text(v)); !seen[key] {
+		if key := toWTF8(w.vm.text(v)); !seen[key] {
 			seen[key] = true
 			w.keys = append(w.keys, key)
 		}

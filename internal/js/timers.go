@@ -21,7 +21,7 @@ type timer struct {
 	context goja.Value // see [VM.AsyncContext]
 	local   bool       // whether the timer is canceled when its call ends
 	foreign bool       // whether the timer belongs to an earlier call
-	holds   int64      // bytes of bodies read by the timer's call, which fn may keep in memory
+	holds   int64      // size of the bodies read by the call that set the timer; fn may keep them in memory
 }
 
 // timerQueue is ordered by due time, and then by ID. Scripts have few timers, so a sorted slice is enough.
@@ -87,7 +87,9 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 			vm.retired, vm.warning = true, warnTimerIO
 		}
 	}
-	if vm.dead { // Run.survive needs vm.foreign, and must not run this interval again
+	// Run.survive may let the call continue, so cancel the timer in case it repeats. Leave vm.foreign set, because
+	// Run.survive checks it.
+	if vm.dead {
 		t.clear(e.id)
 		return
 	}
@@ -138,8 +140,8 @@ func (vm *VM) complete(fn func()) {
 	}
 }
 
-// newTimer returns a factory for setTimeout or a similar function. If delay is set, that function's second argument is
-// a delay in milliseconds.
+// newTimer returns a function that creates setTimeout, setInterval or setImmediate. If delay is true, the JavaScript
+// function takes a delay in milliseconds as its second argument.
 func newTimer(name string, delay, repeat bool) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {

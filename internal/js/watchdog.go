@@ -14,18 +14,18 @@ const (
 	linger = time.Second
 )
 
-// watchdog interrupts scripts that exceed their limits. It ticks only while scripts are running, and for linger
-// afterwards; between ticks it has no goroutine.
+// watchdog interrupts scripts that exceed their limits. It ticks only while scripts are running and for a short time
+// afterwards; see [linger]. It has no goroutine between ticks.
 //
-// Entering and leaving a script costs two atomic writes and two reads, and reads no clock. A script's CPU time is the
-// sum of the charges at the ticks that found it running; see share.
+// Entering and leaving a script costs two atomic writes and two reads, and does not read the clock. Instead, each tick
+// charges an estimate of CPU time to the scripts that are running; see [watchdog.share].
 type watchdog struct {
 	spare   uint64       // see spareHeap
 	ticks   atomic.Int64 // counts the ticks
 	running atomic.Bool  // whether the watchdog is ticking
-	queued  atomic.Bool  // whether queue has been called and not returned
+	queued  atomic.Bool  // whether a call of watchdog.queue is in progress
 
-	// The last tick's readings, for scripts that begin or resume.
+	// These heap readings from the last tick are used by scripts that start or resume before the next tick.
 	objects, baseline atomic.Uint64
 	parallel          atomic.Int64 // number of running scripts, capped at the number of processors
 
@@ -103,7 +103,7 @@ func (w *watchdog) reread() {
 	w.mu.Unlock()
 }
 
-// readHeap takes a reading of the heap and publishes it. w.mu is held.
+// readHeap takes a reading of the heap and publishes it. w.mu must be held.
 func (w *watchdog) readHeap() heapSize {
 	w.heap.read()
 	size := w.heap.size()
@@ -112,8 +112,8 @@ func (w *watchdog) readHeap() heapSize {
 	return size
 }
 
-// look charges each running script for the time since the last tick and inspects it. It reports whether any was
-// running. w.mu is held.
+// look charges each running script for the time since the last tick, and checks its limits. It reports whether any
+// script was running. w.mu must be held.
 func (w *watchdog) look(now clocks, heap heapSize) bool {
 	running := 0
 	for _, s := range w.slots {
@@ -124,8 +124,9 @@ func (w *watchdog) look(now clocks, heap heapSize) bool {
 	share := w.share(now, running)
 	w.ticks.Add(1)
 	w.parallel.Store(int64(min(running, now.processors)))
-	// Heap growth is also attributed to goroutines that wait for a processor, because they allocate when scheduled.
-	// Other running goroutines are not counted, because they may belong to the garbage collector.
+	// Divide the heap growth among the running scripts or, if there are more of them, among the goroutines waiting for
+	// a processor. Those goroutines also allocate whenever they are scheduled. Other running goroutines are not
+	// counted, because they may belong to the garbage collector.
 	suspects := max(running, now.wanted-now.processors+1)
 	for _, s := range w.slots {
 		if stretch := s.stretch.Load(); stretch > 0 {

@@ -37,7 +37,7 @@ func (w *watched) tick(m moment) {
 	now.real += m.passed
 	now.cpu += m.cpu
 	now.wanted, now.processors = m.wanted, 2
-	now.turned = !m.waiting
+	now.roundDone = !m.waiting
 	w.dog.look(now, w.size)
 }
 

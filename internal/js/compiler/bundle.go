@@ -21,8 +21,8 @@ const (
 	nsAbsent  = "absent"  // optional modules that do not exist
 )
 
-// runtimeParam names the parameter of the bundle's outermost function: the object that provides host modules and
-// receives the hooks.
+// runtimeParam is the name of the first parameter of the bundle's outermost function. The runtime passes an object in
+// this parameter. The bundle gets host modules from that object and stores its hooks in it.
 const runtimeParam = "__dgate__"
 
 // bundler turns sources into one script.
@@ -40,14 +40,14 @@ type bundler struct {
 	mu       sync.Mutex
 	imported map[string]bool
 	loaded   map[string]*loaded
-	// unresolved has the errors of failed import() and require() calls.
+	// unresolved holds the error message for each import() or require() call that could not be resolved.
 	unresolved map[importSite]string
 }
 
 type bundleOutput struct {
 	code     []byte
 	srcMap   []byte
-	files    map[string]string // file names in positions → names of modules
+	files    map[string]string // maps the file names in source positions to module names
 	original original
 }
 
@@ -60,8 +60,8 @@ func newBundler(sources []Source, o Options) *bundler {
 	return b
 }
 
-// bundle runs esbuild. Only features that goja lacks are lowered, because esbuild's lowering of classes and spread for
-// an older target runs four times slower.
+// bundle runs esbuild. It transpiles only the features that goja lacks. Targeting an older ECMAScript version would
+// also transpile classes and spread syntax, which then run four times slower.
 func (b *bundler) bundle() (*bundleOutput, error) {
 	result := api.Build(b.options())
 	if !b.async && slices.ContainsFunc(result.Errors, func(m api.Message) bool { return strings.HasPrefix(m.Text, topLevelAwait) }) {
@@ -98,7 +98,9 @@ const topLevelAwait = "Top-level await"
 
 func (b *bundler) options() api.BuildOptions {
 	format, banner, footer := api.FormatIIFE, "(function("+runtimeParam+"){", "})"
-	if b.async { // only the ES module format allows await; the wrapper imitates the IIFE format
+	// esbuild allows top-level await only in the ES module format. Wrap that output in an async function, so that it
+	// has the same shape as the IIFE format.
+	if b.async {
 		format, banner, footer = api.FormatESModule, banner+"return (async () => {", "})()"+footer
 	}
 	return api.BuildOptions{
@@ -135,8 +137,8 @@ func (b *bundler) options() api.BuildOptions {
 	}
 }
 
-// entryCode imports the entry module and passes its hooks to the runtime. It reads no other export, so that
-// tree shaking can remove the rest.
+// entryCode returns the generated entry point for esbuild. This code imports the entry module and passes its hooks to
+// the runtime. It references only the exports that are needed, so that tree shaking can remove the others.
 func (b *bundler) entryCode() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "import * as entry from %q;\n%s.exported = {", "entry", runtimeParam)
@@ -153,9 +155,9 @@ func (b *bundler) entryCode() string {
 	return s.String()
 }
 
-// declared returns code to append to the entry module. The code passes unexported declarations to the runtime, so that
-// they can be hooks. It has no imports or exports, so it does not change the module's format. It mentions only hook
-// names that occur in the source, because esbuild would rename the others.
+// declared returns code that passes the entry module's unexported hooks to the runtime. The code is appended to the
+// entry module. It uses neither import nor export, so it does not change the module's format. Hook names that do not
+// occur in the source are omitted, because mentioning them would make esbuild rename variables of the same name.
 func (b *bundler) declared(entry *loaded) string {
 	text := string(entry.script)
 	var s strings.Builder
@@ -174,7 +176,7 @@ func (b *bundler) declared(entry *loaded) string {
 	return fmt.Sprintf("\n;%s.declared = {%s%s};", runtimeParam, s.String(), extra)
 }
 
-// setup is the esbuild plugin.
+// setup registers the callbacks of the esbuild plugin.
 func (b *bundler) setup(build api.PluginBuild) {
 	build.OnResolve(api.OnResolveOptions{Filter: ".*"}, b.resolve)
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsUser}, b.loadUser)
@@ -186,7 +188,7 @@ func (b *bundler) setup(build api.PluginBuild) {
 
 // resolve resolves an import specifier to a module.
 func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
-	if args.Namespace == "file" || args.Namespace == "" { // the entry code
+	if args.Namespace == "file" || args.Namespace == "" { // the import in the generated entryCode
 		return api.OnResolveResult{Path: b.entry.Name, Namespace: nsUser}, nil
 	}
 	spec := strings.TrimPrefix(args.Path, "node:")
@@ -226,8 +228,8 @@ func (b *bundler) has(name string) bool {
 	return ok
 }
 
-// lookup finds a module by specifier: its name, with an optional ./ prefix and an optional extension, or a path
-// relative to the importer's directory.
+// lookup returns the name of the module that an import specifier refers to. The specifier may be a module name,
+// optionally with a ./ prefix or a file extension. It may also be a path relative to the importer's directory.
 func (b *bundler) lookup(spec, importer string) (string, bool) {
 	names := []string{spec}
 	if rest, ok := strings.CutPrefix(spec, "./"); ok {

@@ -14,13 +14,13 @@ import (
 
 // Options describe the runtime that a script is compiled for.
 type Options struct {
-	// Hooks are the functions to look for in the entry module, exported or only declared.
+	// Hooks lists the names of the functions to look for in the entry module. The functions need not be exported.
 	Hooks []string
-	// Data names one more export of the entry module to keep. Optional.
+	// Data is the name of an additional export of the entry module to keep in the bundle. It may be empty.
 	Data string
-	// Host has the built-in modules by name.
+	// Host maps import names to the modules that the runtime provides.
 	Host map[string]HostModule
-	// HasGlobal reports whether the runtime has a global.
+	// HasGlobal reports whether the runtime defines the named global.
 	HasGlobal func(name string) bool
 	// StubMissing replaces unknown imports with stubs instead of rejecting them.
 	StubMissing bool
@@ -29,26 +29,27 @@ type Options struct {
 // HostModule is a module that the runtime provides.
 type HostModule struct {
 	Exports []string
-	// Unavailable, if not empty, is why importing the module is an error.
+	// Unavailable, if not empty, makes importing the module fail and gives the reason.
 	Unavailable string
 }
 
 // Script is a compiled bundle.
 type Script struct {
-	// Code evaluates to a function with two parameters: an object that provides host modules and receives the hooks,
-	// and a function that checks the result of a concatenation.
+	// Code is the compiled bundle. Running it yields a function, which the runtime must call to load the modules. See
+	// runtimeParam and concatParam for the two arguments of that function.
 	Code *goja.Program
 	// Files maps the file names in stack traces to module names.
 	Files map[string]string
 	// SuperCalls are the positions of super() calls, as "file:line:column".
 	SuperCalls []string
-	// Imported has the modules that the entry imports, directly or not.
+	// Imported is the set of modules that the entry module imports, directly or indirectly.
 	Imported map[string]bool
-	// The features that the runtime must set up. Each may be a false positive.
+	// These flags tell the runtime which features to set up. A flag may be true even if the script never uses the
+	// feature.
 	UsesHost, UsesRegex, UsesTranslatedRegex bool
 	// UsesBigInt reports whether there is a BigInt literal.
 	UsesBigInt bool
-	// The operator checks that the runtime must provide; see guardBigInts and guardConcatenation.
+	// These flags tell the runtime which operators need a size check. See guardBigInts and guardConcatenation.
 	UsesShift, UsesPow, UsesConcat bool
 	// Stubbed reports whether an import was replaced with a stub.
 	Stubbed bool
@@ -57,9 +58,9 @@ type Script struct {
 
 	// ESModule is false if the entry is a CommonJS module or a plain script.
 	ESModule bool
-	// Unexported describes the variables with the names of hooks.
+	// Unexported lists the variables that have the same name as a hook but are not exported. The key is the hook name.
 	Unexported map[string]Unexported
-	// Helpers describes the members that are named like a hook but are called by their own class or object.
+	// Helpers lists the internal methods that happen to have the same name as a hook. The key is the hook name.
 	Helpers map[string]Helper
 	// Findings are the lint results for the code that remains after tree shaking. [Script.Lint] covers the whole
 	// source.
@@ -93,10 +94,11 @@ func Compile(sources []Source, o Options) (*Script, error) {
 	return script, nil
 }
 
-// closingTag matches nearly every source that contains JSX.
+// closingTag matches the end of a JSX element. It is used to guess whether a source contains JSX.
 var closingTag = regexp.MustCompile(`</[\w.>]|/>`)
 
-// compile bundles and compiles. If esbuild fails, it retries as TypeScript with JSX.
+// compile bundles the sources and compiles the bundle. If esbuild fails, compile may retry with JSX enabled for
+// TypeScript.
 func (b *bundler) compile() (*Script, error) {
 	out, err := b.bundle()
 	if err == nil {

@@ -5,18 +5,21 @@ import (
 	jstoken "github.com/dop251/goja/token"
 )
 
-// goja's + does not copy long strings: it builds a rope, and allocates the whole result in one step when it is first
-// read. Forty repetitions of s += s cost no time or memory, and the next s[0] crashes the process. So the length of a
-// result is checked wherever it may join two long strings and may be retained.
+// goja concatenates long strings lazily. The + operator builds a rope, and the whole string is allocated when it is
+// first read. Running s += s forty times therefore costs almost nothing, but the next s[0] crashes the process. To
+// prevent this, the compiler adds a length check to each concatenation that may join two long strings and whose result
+// may be stored.
 
-// concatParam names the second parameter of the bundle's outermost function, which checks a result and returns it.
+// concatParam is the name of the second parameter of the bundle's outermost function. The runtime passes a function
+// that checks the length of a concatenated string and returns the string.
 const concatParam = runtimeParam + "concat"
 
 // shortLiteral is the maximum length of a string literal that can be appended without a check. Such a string is no
 // larger than its rope node, and the heap limit already counts the nodes.
 const shortLiteral = 64
 
-// guardConcatenation passes the results of + and += through concatParam, and reports whether there are any.
+// guardConcatenation wraps + and += expressions in a call of the length check named by concatParam. It reports whether
+// it wrapped any expression.
 func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guarded bool) {
 	exempt := map[ast.Expression]bool{}
 	consumed := func(operands ...ast.Expression) {

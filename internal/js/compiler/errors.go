@@ -41,7 +41,7 @@ func kindOf(err error) Kind {
 	return 0
 }
 
-// displayName turns a source's name in esbuild's map into the one that errors show.
+// displayName converts a source name from esbuild's source map to the file name shown in errors.
 func (b *bundler) displayName(source string) string {
 	if name, ok := strings.CutPrefix(source, nsUser+":"); ok {
 		if s, ok := b.byName[name]; ok {
@@ -91,14 +91,14 @@ func (b *bundler) clamp(name string, l *api.Location) (line, column int) {
 	return l.Line, l.Column + 1
 }
 
-// These match the position in a goja error message, and the reason in a regexp2 one.
+// These patterns extract the position from a goja error message and the reason from a regexp2 error message.
 var (
 	compilerPosition = regexp.MustCompile(`^(?:SyntaxError: )?(.*?) at (\S+?):(\d+):(\d+)$`)
 	regexMessage     = regexp.MustCompile("^Invalid regular expression .*error parsing regexp: (.*?) in `")
 )
 
-// syntaxError converts an error of goja in code that esbuild accepted. Only errors of goja's compiler have a
-// source position; its parser fails before it reads the source map.
+// syntaxError converts a goja error about the bundled code to an [*Error]. Only errors from goja's compiler have a
+// source position. Errors from its parser have none, because they occur before the source map is read.
 func syntaxError(entry Source, files map[string]string, err error) *Error {
 	e := &Error{Module: entry.Name, Kind: Syntax, Message: strings.SplitN(err.Error(), "\n", 2)[0]}
 	if m := compilerPosition.FindStringSubmatch(e.Message); m != nil {

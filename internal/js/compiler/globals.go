@@ -15,16 +15,16 @@ type Reference struct {
 	Line, Column int
 }
 
-// globals finds the globals of a bundle. It needs no scopes: esbuild renames every local that has the name of a
-// global in use, so a name is global exactly if the bundle declares it nowhere.
+// globals finds the global variables that a bundle uses. A name is global if the bundle never declares it. Scopes need
+// not be tracked, because esbuild renames any local variable whose name collides with a referenced global.
 type globals struct {
 	*tree
 	exists func(string) bool
 
 	known map[string]bool // names that the bundle declares or assigns
 	uses  []mention
-	tests []mention // typeof x, "x" in globalThis and globalThis.x
-	// conditions lists the test expression of each branch, and where the code controlled by that test ends.
+	tests []mention // feature tests: typeof x, "x" in globalThis and globalThis.x
+	// conditions holds the condition of each branch in the bundle, with the end position of the code that it controls.
 	conditions []condition
 }
 
@@ -38,7 +38,7 @@ type condition struct {
 	end  file.Idx
 }
 
-// collect records what a node declares, uses and tests.
+// collect records the declarations, variable uses and feature tests in node.
 func (g *globals) collect(node any) {
 	switch n := node.(type) {
 	case *ast.Expression:
@@ -66,7 +66,8 @@ func (g *globals) collect(node any) {
 			g.declare(n.Left)
 		}
 	case *ast.CallExpression:
-		if len(n.ArgumentList) > 1 && isGlobalObject(n.ArgumentList[0]) { // Object.assign, Object.defineProperty
+		// Calls such as Object.assign(globalThis, ...) and Object.defineProperty(globalThis, ...) define globals.
+		if len(n.ArgumentList) > 1 && isGlobalObject(n.ArgumentList[0]) {
 			g.declareKeys(n.ArgumentList[1])
 		}
 	default:
@@ -74,7 +75,7 @@ func (g *globals) collect(node any) {
 	}
 }
 
-// collectGuard records feature tests, and the conditions that they may be part of.
+// collectGuard records node if it is a feature test, such as typeof x, or a branch that may depend on such a test.
 func (g *globals) collectGuard(node any) {
 	switch n := node.(type) {
 	case *ast.UnaryExpression:

@@ -17,7 +17,8 @@ import (
 // Only the first of these calls has any effect. Setting a name costs time whenever a function is created, so redundant
 // calls are removed, as is __name itself if no call is left.
 
-// nameHelpers are the __name functions of a program: one for each nested bundle.
+// nameHelpers holds the __name functions of a program. There can be several, because a module may itself be an esbuild
+// bundle.
 type nameHelpers map[unistring.String]*nameHelper
 
 type nameHelper struct {
@@ -175,7 +176,7 @@ func isAnonymous(e ast.Expression) bool {
 	return false
 }
 
-// keyName is the name of a property or a private field, "" if it is computed.
+// keyName returns the name of a property or private field, or "" if the key is computed.
 func keyName(key ast.Expression) unistring.String {
 	switch key := key.(type) {
 	case *ast.StringLiteral:

@@ -14,15 +14,16 @@ const MaxFindings = 10
 
 // Findings are probable bugs in code that compiles. Third-party packages are not checked.
 type Findings struct {
-	// Globals has the first use of each global that does not exist. It omits globals that the code defines or tests
-	// for, and code that depends on such a test.
+	// Globals lists the first use of each undefined global. A use is omitted if the code defines the global itself, or
+	// if a feature test such as typeof x guards the use.
 	Globals []Reference
-	// Patterns are warnings about regular expressions and features of Workers, with their positions.
+	// Patterns holds warnings about regular expressions and Cloudflare Workers features. Each warning includes its
+	// source position.
 	Patterns []string
 }
 
-// Lint returns the findings for all of src, including exports that tree shaking removed but other modules may import.
-// It bundles src again only if there are such exports. p must have been compiled from src alone.
+// Lint returns the findings for all of src. This includes exports that tree shaking removed from p, because other
+// modules may import them. If there are such exports, Lint bundles src again. p must have been compiled from src alone.
 func (p *Script) Lint(src Source, o Options) Findings {
 	p.linting.Do(func() {
 		p.whole = p.Findings
@@ -83,8 +84,8 @@ func constantPattern(node any) (regex.Written, bool) {
 	return w, true
 }
 
-// exportsOf returns the names in the export lists of a source, and the first name of each exported declaration. An
-// export of another form yields "".
+// exportsOf returns the names that code exports. For a declaration of several variables, it returns only the first
+// name. An unrecognized form of export yields "".
 func exportsOf(code string) (names []string) {
 	s := scanner{src: code}
 	for s.next() != tokEOF {

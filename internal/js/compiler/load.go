@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
 )
 
-// noSourceMap is appended to every source. esbuild reads any file that a sourceMappingURL names, but uses only the last
-// such comment and ignores a URL with an unknown scheme.
+// noSourceMap is appended to every source to stop esbuild from reading the file named in a sourceMappingURL comment.
+// This works because esbuild uses only the last such comment, and ignores URLs with an unknown scheme.
 const noSourceMap = "\n//# sourceMappingURL=none:"
 
 func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
@@ -67,8 +67,8 @@ func (b *bundler) loadHost(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 }
 
-// loadHostCJS generates a CommonJS module for a host module: its default export if it has one, or else an object that
-// creates each export on first read.
+// loadHostCJS generates the CommonJS version of a host module. If the host module has a default export, require()
+// returns that export. Otherwise it returns an object that creates each export on first access.
 func (b *bundler) loadHostCJS(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	code := fmt.Sprintf("module.exports = %s.host(%q);", runtimeParam, args.Path)
 	if slices.Contains(b.Host[args.Path].Exports, "default") {
@@ -82,8 +82,8 @@ func loadStub(api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 }
 
-// stubCode is a module that has every export. Each can be called, constructed, extended and iterated (as empty), and
-// its properties are stubs too.
+// stubCode is the placeholder for an unresolved module. Any name imported from it is a stub, which can be called,
+// constructed, extended or iterated as an empty sequence. The properties of a stub are also stubs.
 const stubCode = `
 var handler = {
 	get: function (target, key) {

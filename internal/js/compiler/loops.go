@@ -2,8 +2,8 @@ package compiler
 
 import "github.com/dop251/goja/ast"
 
-// positionEmptyLoops adds a source position to loops that have a constant condition and no body. goja tracks positions
-// only for expressions, and would report an interrupt in such a loop at the preceding expression, or at none.
+// positionEmptyLoops adds a source position to loops such as for (;;) {}. goja records positions only for expressions,
+// so an interrupt in such a loop would be reported with a wrong or missing position.
 func positionEmptyLoops(program *ast.Program) {
 	walk(program, func(node any) {
 		switch loop := node.(type) {

@@ -8,8 +8,8 @@ import (
 	jstoken "github.com/dop251/goja/token"
 )
 
-// correctNewTarget works around goja leaking a constructor's new.target into functions that the constructor calls
-// without new, where it must be undefined. code is the text of the program.
+// correctNewTarget works around a goja bug. When a constructor calls an ordinary function, that function sees the
+// constructor's new.target instead of undefined. code is the text of the program.
 func correctNewTarget(program *ast.Program, code string) {
 	if !strings.Contains(code, "new.target") {
 		return
@@ -31,7 +31,9 @@ func correctNewTarget(program *ast.Program, code string) {
 			at := target.Meta.Idx // goja does not set target.Idx
 			for _, f := range slices.Backward(functions) {
 				if f.Idx0() <= at && at < f.Idx1() {
-					if !constructors[f] { // a class constructor always runs under new, and its this value may be uninitialized
+					// Skip class constructors. They are always called with "new", and "this" may not be initialized
+					// yet.
+					if !constructors[f] {
 						*node = guardedNewTarget(target)
 					}
 					return

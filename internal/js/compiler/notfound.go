@@ -11,7 +11,7 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// importSite identifies an unresolved import by the file and the text of esbuild's error about it.
+// importSite identifies an unresolved import by the importing file and the text of esbuild's error message.
 type importSite struct{ file, text string }
 
 // notFound handles an import that matches no module. Such an import is an error, except for an import() or require()
@@ -20,7 +20,8 @@ type importSite struct{ file, text string }
 func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	message := b.notFoundMessage(args.Path, args.Importer)
 	call := args.Kind == api.ResolveJSDynamicImport || args.Kind == api.ResolveJSRequireCall
-	// Without a resolve directory esbuild reads no file, but it would accept URLs, including data: URLs.
+	// It is safe to leave a path to esbuild, which reads no files without a resolve directory. URLs must be rejected
+	// here, because esbuild would accept them, including data: URLs.
 	url := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
 	switch {
 	case !call || url || reserved(args.Path) || args.ResolveDir != "":
@@ -36,7 +37,7 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	return api.OnResolveResult{}
 }
 
-// loadAbsent generates a module that throws an error with the code that Node.js uses.
+// loadAbsent generates a module that throws a "module not found" error, with the same error code as in Node.js.
 func loadAbsent(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	errorCode, spec, _ := strings.Cut(args.Path, ":")
 	message, err := json.Marshal("Cannot find module '" + spec + "'")

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// FindName returns the position where a module exports a name, or else declares it, or else first mentions it.
-// It returns zeros if the name does not occur.
+// FindName returns the position of name in src. It prefers an export, then a declaration, then the first occurrence. It
+// returns zeros if the name does not occur.
 func FindName(src Source, name string) (line, column int) {
 	const (
 		mentioned = iota
@@ -30,8 +30,8 @@ func FindName(src Source, name string) (line, column int) {
 				pos, best = s.start, how
 			}
 			how = mentioned
-		case s.tok == tokKeyword: // default, async, as
-		case s.tok == tokOperator && (s.last == '.' || s.last == '*'): // exports.name, function*
+		case s.tok == tokKeyword: // a keyword such as "default", "async" or "as"
+		case s.tok == tokOperator && (s.last == '.' || s.last == '*'): // as in "exports.name" or "function* name"
 		case s.tok == tokOpen && s.last == '{':
 			braces++
 		case how == exported && braces == 1 && (s.tok == tokOperand || s.tok == tokComma): // export { other, name }
@@ -66,7 +66,7 @@ func superCalls(src Source) []string {
 	return list
 }
 
-// advance returns the position after some text.
+// advance returns the line and column at the end of text, given those at its start.
 func advance(line, column int, text []byte) (int, int) {
 	if i := bytes.LastIndexByte(text, '\n'); i >= 0 {
 		line, column = line+bytes.Count(text, []byte("\n")), 1

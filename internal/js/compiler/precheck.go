@@ -14,7 +14,7 @@ const (
 	maxDeep    = 20000     // all of these combined, at any one position
 	maxSquares = 100000000 // sum of the squared chain lengths; takes about a second to parse
 	maxCubes   = 500000000 // sum of the cubed lengths of arrow chains; takes about a second to parse
-	maxForks   = 16        // tokenizations of a source in which slashes are ambiguous
+	maxForks   = 16        // alternative tokenizations, caused by slashes that may be a division or a regular expression
 	maxGroups  = 200       // nested groups in a regular expression
 )
 
@@ -39,11 +39,11 @@ func Precheck(src Source) error {
 	return nil
 }
 
-// frame has the counters of one open bracket, or of the top level.
+// frame holds the complexity counters for the code inside one open bracket, or for the top level.
 type frame struct {
-	sequence bool // commas here join expressions, they do not separate elements
-	labelled bool // the current element has a colon of its own, as in an object
-	ternary  int  // question marks without a colon yet
+	sequence bool // whether a comma here is the comma operator rather than a list separator
+	labelled bool // whether the current element has a key or label followed by a colon
+	ternary  int  // number of ? operators whose colon has not been seen yet
 	ops      int  // operators in the current expression
 	arrows   int
 	elses    int // else branches in the current statement
@@ -62,7 +62,8 @@ type branch struct {
 
 func (r *branch) top() *frame { return &r.frames[len(r.frames)-1] }
 
-// scan reads to the end of the source, and calls fork with the alternative at each ambiguous slash.
+// scan reads the source to its end. If a slash could be either a division or a regular expression, scan follows one
+// interpretation and passes the other to fork.
 func (r *branch) scan(src *Source, fork func(*branch) bool) error {
 	for {
 		p := previousToken{operand: r.operand, ended: r.tok == tokSemicolon || r.tok == tokClose, control: r.tok == tokClose && !r.operand}
@@ -101,7 +102,7 @@ func (r *branch) step(src *Source, p previousToken) error {
 		r.deep -= f.elses
 		f.elses = 0
 	}
-	// Two operands in a row are two statements.
+	// An operand directly after another operand starts a new statement, by automatic semicolon insertion.
 	if p.operand && (r.tok == tokOperand && !r.isTemplate() || r.tok == tokKeyword && r.startsStatement()) {
 		r.endStatement(f)
 	}
@@ -170,14 +171,14 @@ func (r *branch) count(p previousToken) {
 	}
 }
 
-// open counts an opening bracket, or the ${ of a template, which may also end
-// the substitution before it.
+// open pushes a frame for an opening bracket or a template's "${". In the middle of a template, the same token also
+// closes the previous substitution.
 func (r *branch) open(p previousToken) {
 	c := r.src[r.pos-1]
 	if r.last == '}' {
 		r.closeBracket()
 	} else if p.operand && c != '{' || p.operand && r.last == '`' {
-		r.op(r.top()) // call, index, tagged template
+		r.op(r.top()) // a call, an index or a tagged template counts as an operator
 	}
 	sequence := c == '{' || c == '(' && !p.operand || c == '[' && p.operand
 	r.frames = append(r.frames, frame{sequence: sequence})

@@ -6,16 +6,17 @@ import (
 	"strings"
 )
 
-// esbuild keeps all of a namespace that a package re-exports, such as z of zod with its dozens of locales:
+// esbuild cannot tree-shake a namespace that a package re-exports. For example, it keeps every member of zod's
+// namespace z, including dozens of locales:
 //
 //	var z = {};
 //	__export(z, {
 //	  object: () => object
 //	});
 //
-// The unused members can be removed if the bundle uses z only in the form z.name, and no member that it calls uses the
-// this keyword. Calls of __name that keep unused functions alive can be removed too. When the compiler then runs
-// esbuild, tree shaking drops the unused code.
+// This file removes the unused members. That is safe if the bundle uses z only in the form z.name, and if none of the
+// called members uses "this". It also removes the __name calls that keep unused functions alive. When the compiler
+// later runs esbuild, tree shaking drops the unreferenced code.
 
 const (
 	exportHelper = "\nvar __export = (target, all) => {\n"
@@ -33,7 +34,7 @@ var (
 
 // usage records how a bundle uses each identifier, ignoring scopes.
 type usage struct {
-	whole, partial map[string]int     // how often a name occurs without and with a dot after it
+	whole, partial map[string]int     // uses of each name on its own (whole) and as name.member (partial)
 	members        map[[2]string]bool // each object.member, and whether it is called
 	thisFree       map[string]bool    // the top-level functions that do not use the this keyword
 	calls          []int              // offsets of the top-level calls of __export and __name
@@ -78,7 +79,8 @@ type enclosing struct {
 	head     string   // the token before the parentheses that were closed last
 }
 
-// follow advances to the scanner's token, and updates [usage.thisFree].
+// follow updates the state for the scanner's current token. It records in thisFree which top-level functions do not use
+// "this".
 func (in *enclosing) follow(s *scanner, thisFree map[string]bool) {
 	text, depth := s.src[s.start:s.pos], len(s.control)
 	switch {
@@ -106,7 +108,8 @@ func (in *enclosing) follow(s *scanner, thisFree map[string]bool) {
 	in.previous = text
 }
 
-// pruneNamespaces blanks the lines of a bundle that only keep unused code alive. Positions do not change.
+// pruneNamespaces blanks out the lines whose only effect is to keep unused code in a bundle. Source positions do not
+// change.
 func pruneNamespaces(code string) string {
 	if !strings.Contains(code, exportHelper) {
 		return code
@@ -139,8 +142,8 @@ func pruneNamespaces(code string) string {
 	return string(out)
 }
 
-// unused finds the members of a namespace object that are never read, and maps the offset of each member's line to the
-// variable that it exports. The member list starts at code[at]. The result is nil if pruning is unsafe.
+// unused finds the members of a namespace object that are never read. The member list starts at code[at]. The result
+// maps the offset of each unused member's line to the exported variable. It is nil if pruning is unsafe.
 func (u *usage) unused(object, code string, at int) map[int]string {
 	values := map[int]string{}
 	for line := range strings.Lines(code[at:]) {
@@ -161,7 +164,8 @@ func (u *usage) unused(object, code string, at int) map[int]string {
 	return values
 }
 
-// reflects reports whether a method of Object.prototype can reveal the members of an object.
+// reflects reports whether the bundle uses an Object.prototype method on the object, such as hasOwnProperty. Such a
+// method could detect that members were removed.
 func (u *usage) reflects(object string) bool {
 	return slices.ContainsFunc([]string{"hasOwnProperty", "propertyIsEnumerable", "valueOf", "__lookupGetter__"}, func(method string) bool {
 		return u.members[[2]string{object, method}]

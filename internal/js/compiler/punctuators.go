@@ -43,8 +43,8 @@ func (s *scanner) takeRegex(end int) {
 	s.text = s.src[s.start:s.pos]
 }
 
-// regexEnd returns the length of the regular expression literal at the start of s, or 0, and whether reading the
-// slash as a division would tokenize the rest of the source differently.
+// regexEnd returns the length of the regular expression literal at the start of s, or 0 if there is none. risky reports
+// whether treating the slash as a division would change how the rest of the source is tokenized.
 func regexEnd(s string) (end int, risky bool) {
 	class := false
 	for i := 1; i < len(s); i++ {
@@ -101,7 +101,7 @@ func (s *scanner) punctuator(c byte) {
 		s.one(tokPostfix, 2)
 		s.operand, s.ambiguous = operand, true
 	case c == '!' && s.operand && !strings.HasPrefix(rest, "!="):
-		s.one(tokPostfix, 1) // TypeScript's x!
+		s.one(tokPostfix, 1) // TypeScript's non-null assertion, x!
 		s.operand, s.ambiguous = true, true
 	case c == '.':
 		n := 1

@@ -17,7 +17,8 @@ import (
 func (p *Script) translateRegexes(program *ast.Program) (err error) {
 	walk(program, func(node any) {
 		if s, ok := node.(*ast.ExpressionStatement); ok {
-			if _, ok := s.Expression.(*ast.RegExpLiteral); ok { // goja validates only a literal whose value is used
+			// goja does not validate a literal whose value is unused. Wrap the literal in an array to force validation.
+			if _, ok := s.Expression.(*ast.RegExpLiteral); ok {
 				s.Expression = &ast.ArrayLiteral{LeftBracket: s.Idx0(), RightBracket: s.Idx1(), Value: []ast.Expression{s.Expression}}
 			}
 		}
@@ -43,14 +44,15 @@ func errorAt(program *ast.Program, at file.Idx, message string) error {
 	return &goja.CompilerSyntaxError{CompilerError: goja.CompilerError{Message: message, File: program.File, Offset: int(at) - 1}}
 }
 
-// guardBigInts inserts size checks before the operations that can produce a huge BigInt in one step: shifts, and
-// exponentiation, which esbuild has lowered to calls.
+// guardBigInts adds size checks to shifts and exponentiation, which can produce a huge BigInt in one step. esbuild has
+// already rewritten exponentiation to calls of __pow.
 func (p *Script) guardBigInts(program *ast.Program) {
 	guard := func(name string) ast.Expression {
 		return &ast.DotExpression{Left: &ast.Identifier{Name: runtimeParam}, Identifier: ast.Identifier{Name: unistring.String(name)}}
 	}
 	shift := func(left, right ast.Expression) ast.Expression {
-		if isNumber(left) || isNumber(right) { // the shift then throws unless both are numbers
+		// If either operand is a Number, the result cannot be a BigInt, because mixing the two types throws.
+		if isNumber(left) || isNumber(right) {
 			return right
 		}
 		p.UsesShift = true
@@ -60,7 +62,8 @@ func (p *Script) guardBigInts(program *ast.Program) {
 		if !ok {
 			return call
 		}
-		// A variable that holds a number, as in hash functions, needs no call.
+		// The shift count is a variable, so generate: typeof x === "number" ? x : shift(x). This avoids the cost of the
+		// size check for ordinary numbers, which matters in code such as hash functions.
 		kind := &ast.UnaryExpression{Operator: jstoken.TYPEOF, Idx: at, Operand: id}
 		test := &ast.BinaryExpression{Operator: jstoken.STRICT_EQUAL, Left: kind, Right: &ast.StringLiteral{Idx: at, Value: "number"}, Comparison: true}
 		return &ast.ConditionalExpression{Test: test, Consequent: id, Alternate: call}
@@ -85,7 +88,7 @@ func (p *Script) guardBigInts(program *ast.Program) {
 	})
 }
 
-// isNumber reports whether an expression always yields a Number, never a BigInt, if it does not throw.
+// isNumber reports whether the value of e is known to be a Number rather than a BigInt.
 func isNumber(e ast.Expression) bool {
 	switch e := e.(type) {
 	case *ast.NumberLiteral:

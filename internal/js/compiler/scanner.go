@@ -23,7 +23,8 @@ const (
 	tokQuestion
 )
 
-// keywords are the words that do not end an expression. Some may also be identifiers; a slash after those is ambiguous.
+// keywords lists the words that cannot end an expression when used as keywords. Some are also valid identifiers. After
+// such a word, a slash may be either a division or the start of a regular expression.
 var keywords = func() map[string]bool {
 	m := map[string]bool{} // true if the word can never be an identifier
 	for w := range strings.FieldsSeq("await case class delete do else extends for function if in instanceof new return throw typeof void while with const var import export default enum") {
@@ -36,12 +37,12 @@ var keywords = func() map[string]bool {
 	return m
 }()
 
-// scanner tokenizes a source well enough to count tokens. It never fails: invalid input is consumed somehow, and the
-// parser reports it later.
+// scanner is an approximate JavaScript tokenizer, accurate enough to count tokens. It never fails. Invalid input is
+// left for the parser to report.
 //
-// JavaScript cannot be tokenized without parsing, because a slash may be a division or begin a regular expression. The
-// scanner decides by the previous token where it can. Where it cannot and the choice matters, it sets fork, and
-// Precheck follows both readings.
+// Exact tokenization would require parsing, because a slash may be a division or the start of a regular expression. The
+// previous token usually decides. If it does not and the choice matters, the scanner sets its fork field, and Precheck
+// follows both interpretations.
 type scanner struct {
 	src string
 	pos int

@@ -30,7 +30,7 @@ func (l Lang) String() string {
 // Source is one module: its name, language and code. This package does not modify a Source, and the caller must not
 // while it is in use.
 type Source struct {
-	// Name is how other modules import it, for example "auth", "lib/util" or "auth.ts".
+	// Name is the name by which other modules import this module, for example "auth", "lib/util" or "auth.ts".
 	Name string
 	// Lang is the language of Code. Default: TypeScript.
 	Lang Lang
@@ -41,7 +41,8 @@ type Source struct {
 // MaxSource is the size limit of one source, in bytes.
 const MaxSource = 4 << 20
 
-// File returns the name that errors and stack traces show: the module's name, with an extension if it has none.
+// File returns the file name shown in errors and stack traces. This is the module's name, with an extension added if
+// necessary.
 func (s Source) File() string {
 	if sourceExt(s.Name) != "" || s.isJSON() {
 		return s.Name
@@ -66,7 +67,7 @@ func sourceExt(name string) string {
 // packagesDir is the path prefix of third-party files in a source map.
 const packagesDir = "node_modules/"
 
-// applySourceMap moves an error to its original position if the source has an inline source map.
+// applySourceMap translates the position in e through the source's inline source map, if there is one.
 func (s Source) applySourceMap(e *Error) {
 	_, m := sourcemap.Split(s.Code)
 	if m == nil {

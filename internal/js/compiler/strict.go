@@ -9,14 +9,14 @@ import (
 	"github.com/dop251/goja/unistring"
 )
 
-// esbuild emits a bundle as one function. ES modules are inlined in it, and each CommonJS module or plain script
-// becomes a method:
+// esbuild emits a bundle as one function. ES modules are inlined in that function, and each CommonJS module or plain
+// script is wrapped in a method:
 //
 //	(() => { var require_a = __commonJS({ "module:a"(exports, module) {…} }); …; var b = 1 })()
 //
-// ES modules are always strict; the others only if they have the directive, which their methods keep. But all code
-// inside a strict function is strict, so the sloppy methods are moved out of it, together with the variables that they
-// share with the rest:
+// ES modules must run in strict mode. Other modules must run in non-strict ("sloppy") mode unless they have their own
+// "use strict" directive. Making the function strict would affect all the code inside it. The sloppy-mode methods are
+// therefore moved out first, together with the variables that they use:
 //
 //	var init_c, sloppy = [{ "module:a"(exports, module) {…} }];
 //	(() => { "use strict"; var require_a = __commonJS(sloppy[0]); …; var b = 1 })()
@@ -44,7 +44,8 @@ func makeStrict(program *ast.Program, code string) error {
 // sloppyName is the variable that holds the sloppy-mode methods.
 const sloppyName = runtimeParam + "sloppy"
 
-// bundleFunctions returns the banner's wrapper function and esbuild's IIFE inside it.
+// bundleFunctions returns the two functions that enclose a bundle: the wrapper that this package adds, and esbuild's
+// IIFE inside it.
 func bundleFunctions(program *ast.Program) (outer *ast.FunctionLiteral, inner *ast.ArrowFunctionLiteral, err error) {
 	if len(program.Body) > 0 {
 		if s, ok := program.Body[0].(*ast.ExpressionStatement); ok {
@@ -56,7 +57,7 @@ func bundleFunctions(program *ast.Program) (outer *ast.FunctionLiteral, inner *a
 		switch s := outer.Body.List[0].(type) {
 		case *ast.ExpressionStatement:
 			call = s.Expression
-		case *ast.ReturnStatement: // with top-level await
+		case *ast.ReturnStatement: // a bundle with top-level await returns the result of the inner function
 			call = s.Argument
 		}
 		if call, ok := call.(*ast.CallExpression); ok {
@@ -69,7 +70,8 @@ func bundleFunctions(program *ast.Program) (outer *ast.FunctionLiteral, inner *a
 	return outer, inner, nil
 }
 
-// extractSloppy returns the sloppy-mode module wrappers, and replaces each with an index into that list.
+// extractSloppy removes the wrappers of non-strict modules from statements and returns them. Each wrapper is replaced
+// with an expression that reads it from the array named by sloppyName.
 func extractSloppy(statements []ast.Statement) (sloppy []ast.Expression) {
 	for _, s := range statements {
 		v, ok := s.(*ast.VariableStatement)
@@ -121,8 +123,8 @@ func isStrict(module *ast.ObjectLiteral) bool {
 	return ok && directive.Value == "use strict"
 }
 
-// shareVariables hoists the variables that the modules use out of fn: it turns their declarations into
-// assignments, and returns the bindings for the enclosing function.
+// shareVariables moves variables out of fn if any of the given modules uses them. It turns their declarations into
+// assignments, and returns the bindings to declare in the enclosing function.
 func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code string) (shared []*ast.Binding) {
 	words := map[string]bool{}
 	for _, m := range modules {

@@ -23,8 +23,8 @@ type tree struct {
 	text string
 }
 
-// parse parses a bundle. By default goja opens the file that a sourceMappingURL names; the loader given here only
-// returns our map.
+// parse parses a bundle. It supplies the source map through a custom loader, because goja's default loader would open
+// any file named in a sourceMappingURL comment.
 func (out *bundleOutput) parse() (*tree, error) {
 	text := string(bytes.TrimRight(out.code, "\n")) + "\n//# sourceMappingURL=bundle.map\n"
 	loader := func(string) ([]byte, error) { return out.srcMap, nil }
@@ -54,7 +54,7 @@ func (t *tree) editable(at file.Idx) string {
 // original describes the file from which the entry module was bundled.
 type original struct {
 	mapped     bool     // the module has a source map
-	file       string   // the only source that the map embeds, if any
+	file       string   // name of the source file embedded in the source map, if there is exactly one
 	unexported []string // the hooks that the file declares but does not export
 	sections   []section
 }

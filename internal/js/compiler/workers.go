@@ -17,7 +17,7 @@ func workersWarning(node any) string {
 		switch name := n.Identifier.Name; {
 		case name == "passThroughOnException":
 			return "passThroughOnException does nothing; catch the error, or export an errorHandler"
-		case name == "cf" && (nameBegins(n.Left, "req") || nameBegins(n.Left, "raw")): // Hono has c.req.raw
+		case name == "cf" && (nameBegins(n.Left, "req") || nameBegins(n.Left, "raw")): // "raw" covers c.req.raw.cf in the Hono framework
 			return "request.cf is undefined; use ctx.request().remoteAddress and ctx.request().tls"
 		case name == "webSocket" && nameBegins(n.Left, "res"):
 			return "response.webSocket is undefined; return the response to pass the WebSocket on, or use new WebSocket(url)"
@@ -31,18 +31,18 @@ func workersWarning(node any) string {
 		}
 		return brotliWarning(n.Key, n.Value)
 	case *ast.CallExpression:
-		if len(n.ArgumentList) == 2 { // headers.set
+		if len(n.ArgumentList) == 2 { // possibly headers.set(name, value)
 			return brotliWarning(n.ArgumentList[0], n.ArgumentList[1])
 		}
 	}
 	return ""
 }
 
-// worker finds code that is valid in any module, but that the author of a Worker expects to behave differently.
+// worker finds code in a Cloudflare Worker that is valid in DGate but behaves differently than on Cloudflare.
 type worker struct {
 	*tree
-	variables map[unistring.String]bool // declared beside the object that has the fetch method; nil if there is none
-	fetch     span                      // that object
+	variables map[unistring.String]bool // the module-level variables; nil if the module is not a Worker
+	fetch     span                      // range of the object literal that has the fetch method
 	encodes   bool                      // whether Workers would compress a response
 }
 
@@ -69,7 +69,7 @@ func workerOf(t *tree) worker {
 	return w
 }
 
-// These match code as esbuild prints it.
+// These patterns are matched against esbuild's output, so they can rely on its formatting.
 var (
 	lateRead   = regexp.MustCompile(`(\(|=> )req\w*(\.clone\(\))?\.(text|json|arrayBuffer|bytes|blob|formData)\(`)
 	gzipHeader = regexp.MustCompile(`(?i)"content-encoding"[:,] "gzip"`)
@@ -77,7 +77,8 @@ var (
 
 func (w worker) code(n ast.Node) string {
 	from := max(int(n.Idx0())-w.File.Base(), 0)
-	return w.text[from:min(max(from, int(n.Idx1())-w.File.Base()), from+4096, len(w.text))] // bounded, because nodes nest
+	// Limit the length, so that searching the text of nested nodes does not take quadratic time.
+	return w.text[from:min(max(from, int(n.Idx1())-w.File.Base()), from+4096, len(w.text))]
 }
 
 func (w worker) warning(node any) string {
@@ -117,7 +118,7 @@ func (w worker) warning(node any) string {
 	return ""
 }
 
-// failsFirst reports whether the code of a stream raises an error ahead of its first enqueue.
+// failsFirst reports whether the source code of a ReadableStream raises an error before its first call of enqueue.
 func failsFirst(code string) bool {
 	code, _, _ = strings.Cut(code, ".enqueue(")
 	return strings.Contains(code, "throw ") || strings.Count(code, ".error(") > strings.Count(code, "console.error(")
@@ -140,7 +141,7 @@ func brotliWarning(name, value ast.Expression) string {
 	return "Content-Encoding: br does not compress the body; unless it is compressed already, use gzip or Caddy's encode directive"
 }
 
-// nameBegins reports whether e is a variable or property whose name has a prefix.
+// nameBegins reports whether e is a variable or property whose name starts with prefix.
 func nameBegins(e ast.Expression, prefix string) bool {
 	if dot, ok := e.(*ast.DotExpression); ok {
 		e = &dot.Identifier

@@ -8,8 +8,8 @@ import (
 
 var pragma = regexp.MustCompile(`@jsx(ImportSource)?\s+\S`)
 
-// Runtime returns the @jsxRuntime comment to append to a source, which esbuild needs alongside /** @jsx h */ or /**
-// @jsxImportSource preact */. It returns "" if none is needed.
+// Runtime returns a @jsxRuntime pragma to append to code, or "" if none is needed. esbuild needs this pragma to honor
+// /** @jsx h */ or /** @jsxImportSource preact */.
 func Runtime(code string) string {
 	if !strings.Contains(code, "@jsx") || strings.Contains(code, "@jsxRuntime") {
 		return ""

@@ -48,7 +48,7 @@ func newBundler(f File) *bundler {
 	return b
 }
 
-// build bundles the code with extra appended.
+// build appends the extra code to the file's source and bundles the result.
 func (b *bundler) build(extra string) (*output, error) {
 	b.extra = extra
 	b.watch(b.Path)
@@ -89,10 +89,10 @@ func (b *bundler) restoreRequire(code []byte) []byte {
 	return code
 }
 
-// setup is the esbuild plugin.
+// setup registers the callbacks of the esbuild plugin.
 func (b *bundler) setup(build api.PluginBuild) {
 	build.OnResolve(api.OnResolveOptions{Filter: ".*"}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
-		if args.PluginData == asUsual {
+		if args.PluginData == skipPlugin {
 			return api.OnResolveResult{}, nil
 		}
 		b.inputs.addImport(build, args)
@@ -149,7 +149,7 @@ func (b *bundler) errors(messages []api.Message) error {
 
 // unresolved explains why esbuild could not resolve an import.
 func (b *bundler) unresolved(quoted string, m api.Message) string {
-	path, _ := strconv.Unquote(quoted) // "" for a glob
+	path, _ := strconv.Unquote(quoted) // yields "" if the import is a glob pattern
 	subject := quoted
 	if importer := packageOf(m.Location.File); importer != "" {
 		subject = fmt.Sprintf("%s, which the package %s imports,", quoted, importer)

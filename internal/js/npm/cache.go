@@ -20,10 +20,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 )
 
-// Cache reuses bundles whose inputs have not changed. It checks each input only once, so use [Cache.Next] before
-// loading the files again. The zero value is an empty cache. A Cache is not safe for concurrent use.
+// Cache reuses bundles whose inputs have not changed. A Cache checks each input file only once, so call [Cache.Next] to
+// detect later changes. The zero value is an empty cache. A Cache is not safe for concurrent use.
 type Cache struct {
-	// Dir is where [Cache.Save] has stored the bundles of an earlier process. Optional.
+	// Dir is the directory in which [Cache.Save] stores bundles for later processes. It may be empty.
 	Dir string
 	// Digests makes [File.Bundle] return the digest of the code instead of the code, which avoids reading cached code
 	// from disk. Do not call Save if Digests is set.
@@ -33,7 +33,7 @@ type Cache struct {
 	seen          observer
 }
 
-// cached is a bundle with its inputs. Its file has a line of JSON, followed by the code.
+// cached is a cache entry: a bundle and its inputs. On disk, it is stored as one line of JSON followed by the code.
 type cached struct {
 	Inputs   *inputs `json:"inputs"`
 	Digest   []byte  `json:"digest"` // SHA-256 of code; empty if there was nothing to bundle
@@ -46,7 +46,8 @@ type cached struct {
 // Next returns a cache for loading the files again. The new cache starts with the bundles that c has used.
 func (c *Cache) Next() *Cache { return &Cache{Dir: c.Dir, earlier: c.used} }
 
-// program identifies this executable, because another one may bundle differently.
+// program identifies the running executable. It is part of the cache key, because another version may produce different
+// bundles.
 var program = sync.OnceValue(func() string {
 	info, _ := debug.ReadBuildInfo()
 	id := fmt.Sprint(info)
@@ -70,7 +71,9 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 			sum := sha256.Sum256(code)
 			entry.Digest = sum[:]
 		}
-		if err != nil || entry.Inputs.incomplete || bytes.Contains(code, []byte("__glob")) { // esbuild expands import("./" + name) without reporting the inputs
+		// Do not cache a bundle whose inputs are not all known. __glob marks a dynamic import such as import("./" +
+		// name), which esbuild expands without reporting the inputs.
+		if err != nil || entry.Inputs.incomplete || bytes.Contains(code, []byte("__glob")) {
 			if c.Digests {
 				code = entry.Digest
 			}

@@ -19,7 +19,7 @@ type inputs struct {
 	Files map[string]string `json:"files"`
 	// Imports maps each import to the path that esbuild resolved. Relative imports inside packages are omitted.
 	Imports map[importKey]string `json:"imports"`
-	// Modules has the results of [File.Module].
+	// Modules records the result of [File.Module] for each import path.
 	Modules map[string]bool `json:"modules"`
 
 	mu         sync.Mutex
@@ -27,7 +27,7 @@ type inputs struct {
 	incomplete bool // there is an input that cannot be recorded
 }
 
-// importKey is the kind, the directory and the path of an import, in importFormat.
+// importKey identifies an import by its kind, directory and path, formatted with importFormat.
 type importKey string
 
 const importFormat = "%d %q %q"
@@ -57,7 +57,7 @@ func (o *observer) digest(path string) string {
 func (o *observer) resolve(build api.PluginBuild, key importKey) string {
 	return o.once(key, func() string {
 		var path string
-		how := api.ResolveOptions{PluginData: asUsual}
+		how := api.ResolveOptions{PluginData: skipPlugin}
 		_, _ = fmt.Sscanf(string(key), importFormat, &how.Kind, &how.ResolveDir, &path) // an invalid key does not resolve
 		return build.Resolve(path, how).Path
 	})
@@ -77,8 +77,8 @@ func record(f *File, seen *observer) *inputs {
 	return in
 }
 
-// addFile records a file before esbuild reads it, and reports whether it is new. Like the other methods that record,
-// it does nothing if in is nil.
+// addFile records a file before esbuild reads it, and reports whether the file is new. Like the other add methods, it
+// does nothing on a nil receiver.
 func (in *inputs) addFile(path string) bool {
 	if in == nil {
 		return false

@@ -57,10 +57,10 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 
 // configure compiles code with the module's tsconfig.json, if that changes the output.
 //
-// esbuild applies the nearest tsconfig.json to the files that it resolves itself. Two cases remain: files with no
-// tsconfig.json above them, and the module's own file. The plugin resolves the latter, so that "type" in package.json
-// cannot change its format. esbuild's Tsconfig option would cover both cases, but would also override the paths and JSX
-// settings of every other package in a workspace.
+// esbuild normally applies the nearest tsconfig.json itself, but misses two cases. The first is a file with no
+// tsconfig.json in any parent directory. The second is the module's own file, which the plugin resolves so that "type"
+// in package.json cannot change its format. esbuild's Tsconfig option would cover both cases, but it would also
+// override the paths and JSX settings of every other package in a workspace.
 func (b *bundler) configure(path, code string, loader api.Loader) (result api.OnLoadResult, changed bool) {
 	result = api.OnLoadResult{Contents: &code, Loader: loader}
 	if b.tsconfig == "" {
@@ -83,7 +83,8 @@ func (b *bundler) configure(path, code string, loader api.Loader) (result api.On
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, true
 }
 
-// useStrict is what the compiler option "strict" adds. Modules are strict anyway.
+// useStrict is the directive that the tsconfig.json option "strict" adds to the output. It makes no difference, because
+// ES modules are always strict.
 const useStrict = "\"use strict\";\n"
 
 // transform compiles one file to JavaScript with an inline source map, and leaves its imports as they are.
@@ -142,16 +143,16 @@ func loadMissing(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 }
 
-// globalMembers lists, for each missing Node.js module, the members that globals can provide. Each value is the body of
-// an object literal.
+// globalMembers lists the exports of unsupported Node.js modules that are also available as globals. The key is the
+// module name, and the value is the body of an object literal.
 var globalMembers = map[string]string{
 	"process":    "env: process.env",
 	"timers":     "setTimeout, setInterval, setImmediate, clearTimeout, clearInterval, clearImmediate",
 	"perf_hooks": "performance",
 }
 
-// missing is the stub for a module that the engine lacks. Packages often import modules that they use only in some
-// cases, or only on Node.js, so the stub throws only when one of its functions is called.
+// missing is the stub for a module that the engine lacks. Importing the stub succeeds, but calling one of its functions
+// throws. This suits packages that import a module but use it only in some cases, or only on Node.js.
 const missing = `
 const absent = (what) => function () { throw new Error(what + " of Node.js is not available here"); };
 const get = (target, name) => {

@@ -43,8 +43,9 @@ func smallMap(data []byte) (*sourcemap.Map, error) {
 	return m, nil
 }
 
-// withSource embeds the file in the source map of its bundle, for the console and for diffs, unless that exceeds the
-// limit. Imported files stay out, because their unused parts were never meant to be deployed.
+// withSource embeds the file's source code in the bundle's source map, so that the console and diffs can show it. The
+// bundle is returned unchanged if the result would exceed f.Limit. Imported files are not embedded, because their
+// unused parts were never meant to be deployed.
 func (f File) withSource(bundle []byte) []byte {
 	script, m := sourcemap.Split(bundle)
 	if m == nil {

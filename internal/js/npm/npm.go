@@ -35,10 +35,10 @@ type File struct {
 	Module func(path string) bool
 	// Limit is the maximum size of the result, in bytes. Default: no limit.
 	Limit int
-	// Watch is called with each path whose change or creation may change the result, also if bundling fails.
-	// Calls may be concurrent and may repeat a path. Optional.
+	// Watch, if not nil, is called with the path of each file that can affect the bundle, including files that do not
+	// exist yet. It is called even if bundling fails. Calls may be concurrent and may repeat a path.
 	Watch func(path string)
-	// Cache may have the bundle already, in which case Watch is not called. Optional.
+	// Cache is an optional cache of bundles. Watch is not called on a cache hit.
 	Cache *Cache
 
 	inputs *inputs // records dependencies for Cache; nil without a cache
@@ -48,7 +48,7 @@ type File struct {
 // bundle, ok is false.
 func (f File) Bundle() (code []byte, ok bool, err error) {
 	if f.Module == nil {
-		f.Module = besides
+		f.Module = inSameDir
 	}
 	if f.Path, err = filepath.Abs(f.Path); err != nil {
 		return nil, false, err
@@ -84,21 +84,22 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 	return f.withSource(out.code), true, nil
 }
 
-// besides reports whether path names a file in the same directory.
-func besides(path string) bool {
+// inSameDir reports whether path names a file in the same directory.
+func inSameDir(path string) bool {
 	name, ok := strings.CutPrefix(path, "./")
 	return ok && !strings.Contains(name, "/")
 }
 
 const specifier = `\s*\(?\s*["']([^"'\n]+)["']`
 
-// imports match the likely import specifiers in a source. Each begins with a literal, which makes the search fast.
+// imports holds patterns that find likely import specifiers in a source. Each pattern begins with a literal, which
+// makes the search fast.
 var imports = []*regexp.Regexp{regexp.MustCompile("from" + specifier), regexp.MustCompile("import" + specifier), regexp.MustCompile("require" + specifier)}
 
 var wordEnd = regexp.MustCompile(`\w$`)
 
-// includes reports whether the file may import something that is to be bundled. It is the fast path that
-// keeps most modules from being parsed here.
+// includes reports whether the file may have an import that needs bundling. This quick check avoids parsing most
+// modules.
 func (f File) includes() bool {
 	return f.importsAny(func(path string) bool { return !builtIn(path) && !f.isModule(path) })
 }
@@ -114,10 +115,12 @@ func (f File) importsAny(match func(path string) bool) bool {
 	return false
 }
 
-// moduleName matches bare import paths that can name a module, unlike "#name", "@/name" or "~/name".
+// moduleName matches bare import paths that are valid module names. It excludes aliases such as "#name", "@/name" and
+// "~/name".
 var moduleName = regexp.MustCompile(`^[A-Za-z0-9]`)
 
-// isModule reports whether an import of the file refers to another module. An installed package takes precedence.
+// isModule reports whether an import path refers to another stored module. An installed package of the same name takes
+// precedence.
 func (f File) isModule(path string) bool {
 	if isRelative(path) {
 		return f.Module(path)
@@ -125,7 +128,7 @@ func (f File) isModule(path string) bool {
 	return moduleName.MatchString(path) && f.Module("./"+path) && !f.isPackage(path)
 }
 
-// isPackage reports whether an import of the file refers to an installed package.
+// isPackage reports whether an import path refers to an installed package.
 func (f File) isPackage(path string) bool {
 	return !isRelative(path) && f.installed(filepath.Dir(f.Path), nameOf(path))
 }
@@ -195,7 +198,8 @@ func (f File) plain(out *output) []string {
 	return names
 }
 
-// UnexportedHooks returns the hooks that [File.Bundle] exports although the file does not. It reads no file.
+// UnexportedHooks returns the hooks that the file declares but does not export. [File.Bundle] adds exports for them.
+// UnexportedHooks does not access the file system.
 func (f File) UnexportedHooks() []string {
 	if !declared.Match(f.Code) {
 		return nil

@@ -9,13 +9,13 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// asUsual marks a request that esbuild should resolve without the plugin.
-const asUsual = "as usual"
+// skipPlugin marks a request that esbuild should resolve without the plugin.
+const skipPlugin = "as usual"
 
 // resolvable reports whether esbuild can resolve an import.
 func resolvable(build api.PluginBuild, args api.OnResolveArgs) bool {
 	return len(build.Resolve(args.Path, api.ResolveOptions{
-		Importer: args.Importer, Namespace: args.Namespace, ResolveDir: args.ResolveDir, Kind: args.Kind, PluginData: asUsual,
+		Importer: args.Importer, Namespace: args.Namespace, ResolveDir: args.ResolveDir, Kind: args.Kind, PluginData: skipPlugin,
 	}).Errors) == 0
 }
 
@@ -76,14 +76,14 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	if b.Module(path) {
 		return b.external(path, args)
 	}
-	if b.Watch == nil && !besides(path) || resolvable(build, args) {
+	if b.Watch == nil && !inSameDir(path) || resolvable(build, args) {
 		return api.OnResolveResult{}
 	}
 	if b.Watch != nil { // watch for the creation of the missing file
 		b.Watch(filepath.Dir(target))
 		b.Watch(target)
 	}
-	if besides(path) {
+	if inSameDir(path) {
 		return b.external(path, args)
 	}
 	return api.OnResolveResult{}
@@ -99,13 +99,14 @@ func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api
 		return b.external(args.Path, args)
 	case resolvable(build, args), strings.HasPrefix(args.Path, "#"): // esbuild gives a better error for unresolved # imports
 		return api.OnResolveResult{}
-	case !own && slices.Contains(nodeModules, name): // a linked package works like an installed one
+	case !own && slices.Contains(nodeModules, name): // linked packages get the same stubs as installed packages
 		return api.OnResolveResult{Path: name, Namespace: nsMissing}
 	}
 	return b.external(args.Path, args)
 }
 
-// external leaves an import to the compiler, which knows the modules of the route.
+// external marks an import as external, so that it is not bundled. The compiler later resolves it among the route's
+// modules.
 func (b *bundler) external(path string, args api.OnResolveArgs) api.OnResolveResult {
 	if args.Kind == api.ResolveJSRequireCall {
 		b.required.Store(path, true)

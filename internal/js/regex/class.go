@@ -70,7 +70,7 @@ func (t *translator) class() error {
 	return err
 }
 
-// plainClass translates a class without the flag v.
+// plainClass translates a character class in a pattern that does not have the v flag.
 func (t *translator) plainClass() error {
 	if !t.unicode {
 		start := t.pos
@@ -103,7 +103,7 @@ func (t *translator) plainClass() error {
 
 var errUnterminated = errors.New("unterminated character class")
 
-// setClass reads a class with the flag v.
+// setClass parses a character class in a pattern that has the v flag.
 func (t *translator) setClass() (*set, error) {
 	t.pos++
 	negated := t.peek("^")
@@ -121,7 +121,7 @@ func (t *translator) setClass() (*set, error) {
 	return s, nil
 }
 
-// operands reads the contents of a class and its closing bracket.
+// operands parses the contents of a character class, including the closing bracket.
 func (t *translator) operands() (*set, error) {
 	s := &set{}
 	before := "" // the set operator seen so far: "--", "&&" or ""
@@ -162,7 +162,7 @@ func (t *translator) operands() (*set, error) {
 				return nil, err
 			}
 			if s.add(more); more.ranged {
-				n++ // count a range twice, so that a following operator is rejected
+				n++ // a range cannot be an operand of -- or &&; counting it as two members enforces this
 			}
 		}
 	}
@@ -172,7 +172,8 @@ func errOperands(operator string) error {
 	return fmt.Errorf("%s takes one character, class or property on each side: write [[…]%[1]s[…]]", operator)
 }
 
-// operand reads a nested class, a property, strings, or a character or range.
+// operand parses one item of a character class: a nested class, a Unicode property, a \q{…} escape, a character or a
+// range.
 func (t *translator) operand() (*set, error) {
 	switch {
 	case t.pos >= len(t.src):
@@ -194,7 +195,8 @@ func (t *translator) operand() (*set, error) {
 	return &set{members: []string{c + "-" + last}, ranged: true}, err
 }
 
-// member reads a character or an escape in a class with the flag v, in a form that is valid anywhere in a class.
+// member parses one character or escape in a character class under the v flag. It returns a form that is valid at any
+// position in a class.
 func (t *translator) member() (string, error) {
 	c, err := t.character(true)
 	if c == "^" || c == "-" {
@@ -231,7 +233,7 @@ func (t *translator) quoted() (*set, error) {
 	}
 }
 
-// literal returns an expression for a string.
+// literal returns a pattern that matches the characters of word in sequence.
 func literal(word []string) string {
 	var b strings.Builder
 	for _, c := range word {

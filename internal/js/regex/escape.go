@@ -7,13 +7,14 @@ import (
 	"unicode/utf8"
 )
 
-// With the flag u, the standard rejects needless escapes such as \_, a lone ], { or }, and a range that starts or
-// ends at \w. Released versions of DGate accepted them, so they are rewritten to what they mean without the flag.
+// With the u flag, ECMA-262 rejects unnecessary escapes such as \_, an unmatched "]", "{" or "}", and ranges that start
+// or end with \w. Earlier releases of DGate accepted this syntax. For compatibility, it is rewritten to have the same
+// meaning as without the flag.
 
-// syntaxCharacters have a meaning outside a class, and may always be escaped.
+// syntaxCharacters lists the characters that are special outside a character class. Escaping them is always valid.
 const syntaxCharacters = `^$\.*+?()[]{}|/`
 
-// strictEscape returns the form of a character or escape that is valid with the flag u.
+// strictEscape returns the form of a character or escape that is valid with the u flag.
 func strictEscape(c string, inClass bool) string {
 	if len(c) < 2 || c[0] != '\\' {
 		return c

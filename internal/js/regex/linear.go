@@ -17,11 +17,12 @@ const (
 		`\x{2060}-\x{2fff}\x{3001}-\x{fefe}\x{ff00}-\x{10ffff}`
 )
 
-// Linear returns a Go regexp that matches the same inputs as w does when searching from index 0. It ignores the flag y,
-// and may then match more inputs. With the flag i, the engines disagree on inputs that contain U+017F or U+212A.
+// Linear returns a Go regexp that matches the same inputs as w in a search from index 0. There are two exceptions. The
+// y flag is ignored, so the result may match more inputs. With the i flag, the results may differ for inputs that
+// contain U+017F or U+212A.
 //
-// Linear returns nil unless w repeats a group that contains a quantifier or an alternation. It also returns nil if w
-// uses syntax that Go lacks or interprets differently.
+// Only a pattern that risks exponential backtracking is translated: it must repeat a group that contains a quantifier
+// or an alternation. Linear returns nil for other patterns, and for syntax that Go lacks or interprets differently.
 func Linear(w Written) *regexp.Regexp {
 	source := linearSource(w)
 	if source == "" {
@@ -31,7 +32,7 @@ func Linear(w Written) *regexp.Regexp {
 	return re
 }
 
-// linearSource returns the pattern of [Linear], or "".
+// linearSource translates w to Go's syntax for [Linear]. It returns "" if w is not eligible.
 func linearSource(w Written) string {
 	if w.Has('v') || !strings.Contains(w.Source, ")*") && !strings.Contains(w.Source, ")+") && !strings.Contains(w.Source, "){") {
 		return ""
@@ -97,7 +98,8 @@ var (
 	plainGroup  = regexp.MustCompile(`^\((?:\?:|\?<\w+>)?`)
 )
 
-// groupOpening returns the length of the opening of a group, or 0 for a lookaround or modifiers.
+// groupOpening returns the length of the group prefix at the start of s, such as "(" or "(?:". It returns 0 for a
+// lookaround or a modifier group.
 func groupOpening(s string) int {
 	n := len(plainGroup.FindString(s))
 	if strings.HasPrefix(s[n:], "?") {
@@ -106,8 +108,8 @@ func groupOpening(s string) int {
 	return n
 }
 
-// linearCharacter translates the escape or non-ASCII character that s starts with. n is its length, 0 if it has no
-// translation.
+// linearCharacter translates the escape or non-ASCII character at the start of s to Go's syntax. n is the number of
+// bytes consumed, or 0 if there is no translation.
 func linearCharacter(s string, inClass, ignoreCase bool) (piece string, n int) {
 	r, n := utf8.DecodeRuneInString(s)
 	if r == '\\' {

@@ -167,7 +167,8 @@ func (t *translator) pattern() error {
 	return nil
 }
 
-// validModifiers reports whether s is like "i" or "m-is".
+// validModifiers reports whether s is a valid flag list for a modifier group, such as "i" in (?i:…) or "m-is" in
+// (?m-is:…).
 func validModifiers(s string) bool {
 	for _, c := range s {
 		if !strings.ContainsRune("ims-", c) || strings.Count(s, string(c)) > 1 {
@@ -177,7 +178,7 @@ func validModifiers(s string) bool {
 	return s != "-"
 }
 
-// countNames sets names and shared, and returns the number of capturing groups.
+// countNames sets t.names and t.shared, and returns the number of capturing groups.
 func (t *translator) countNames() (groups int) {
 	t.names = map[string]int{}
 	class := false
@@ -202,7 +203,7 @@ func (t *translator) countNames() (groups int) {
 	return groups
 }
 
-// name skips a prefix, whose length in bytes is given, and reads a group name and its closing ">".
+// name skips the given number of bytes, and then reads a group name and its closing ">".
 func (t *translator) name(behind int) string {
 	name, _, _ := strings.Cut(t.src[t.pos+behind:], ">")
 	t.pos = min(t.pos+behind+len(name)+1, len(t.src))

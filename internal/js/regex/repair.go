@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Earlier releases matched with Go's engine, which accepts some patterns that JavaScript rejects, and reads others
-// differently. Stored modules may contain both kinds of pattern.
+// Earlier releases used Go's regexp engine. That engine accepts some patterns that JavaScript rejects, and interprets
+// some valid patterns differently. Stored modules may contain both kinds of pattern.
 
 var (
 	posixClass = regexp.MustCompile(`^\[:\^?(?:alnum|alpha|ascii|blank|cntrl|digit|graph|lower|print|punct|space|upper|word|xdigit):\]`)
@@ -20,7 +20,8 @@ var (
 	octalEscape = regexp.MustCompile(`^\\(?:[0-3][0-7]{0,2}|[4-7][0-7]?)`)
 )
 
-// Warning returns a warning if a pattern is not valid JavaScript, or had another meaning in earlier releases; else "".
+// Warning returns a warning if a pattern is not valid JavaScript or had a different meaning in earlier releases.
+// Otherwise it returns "".
 func Warning(w Written) string {
 	if _, problem := repair(w); problem != "" {
 		return "regular expression: " + problem
@@ -28,7 +29,8 @@ func Warning(w Written) string {
 	return ""
 }
 
-// repair rewrites invalid syntax to what it meant in earlier releases. It also returns the first problem.
+// repair rewrites invalid syntax so that the pattern keeps the meaning that it had in earlier releases. It also returns
+// a description of the first syntax error.
 func repair(w Written) (source, problem string) {
 	source, problem = rewrite(w, false)
 	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTried {
@@ -39,10 +41,11 @@ func repair(w Written) (source, problem string) {
 	return source, problem
 }
 
-// maxTried is the maximum length of a pattern that repair test-compiles to decide whether it relies on POSIX classes.
+// maxTried limits the length of the patterns that [repair] compiles. It compiles a pattern to find out whether the
+// pattern relies on POSIX classes.
 const maxTried = 1000
 
-// goClass returns the members of a class in Go's syntax, such as [[:digit:]], as ranges of code units.
+// goClass converts a character class in Go's syntax, such as [[:digit:]], to ranges of UTF-16 code units.
 func goClass(class string) string {
 	var members strings.Builder
 	if re, err := syntax.Parse(class, syntax.Perl); err == nil {
@@ -60,7 +63,9 @@ func rewrite(w Written, posix bool) (source, problem string) {
 	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
 	groups := t.countNames()
 	pieces := make([]string, 0, len(t.src))
-	var open []int // for each open group: its index in pieces if it is an assertion that must not be repeated, else -1
+	// open has one entry per open group. For an assertion that must not be repeated, the entry is the group's index in
+	// pieces. For other groups, it is -1.
+	var open []int
 	classes := 0
 	for t.pos < len(t.src) {
 		rest, assertion := t.src[t.pos:], -1
@@ -114,14 +119,15 @@ func rewrite(w Written, posix bool) (source, problem string) {
 	return strings.Join(pieces, ""), problem
 }
 
-// extension reports whether a comment, an atomic group or a conditional begins here. Earlier releases accepted them
-// after a lookaround or a backreference. Call it at each position outside classes.
+// extension reports whether supported nonstandard syntax begins at the current position: a comment, an atomic group or
+// a conditional. Earlier releases accepted these only after a lookaround or a backreference. To track that condition,
+// extension must be called at every position outside a character class.
 func (t *translator) extension() bool {
 	t.looked = t.looked || t.peek("(?=") || t.peek("(?!") || t.peek("(?<=") || t.peek("(?<!") || t.peek(`\1`)
 	return t.looked && (t.peek("(?#") || t.peek("(?>") || t.peek("(?("))
 }
 
-// invalidEscape checks whether the escape at the start of s is invalid with the flag u. If so, it returns the escape's
+// invalidEscape checks whether the escape at the start of s is invalid with the u flag. If so, it returns the escape's
 // meaning without that flag, and its length. Otherwise n is 0.
 func invalidEscape(s string, inClass bool, groups int, named bool) (meant string, n int) {
 	digits := s[1 : len(s)-len(strings.TrimLeft(s[1:], "0123456789"))]

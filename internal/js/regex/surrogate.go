@@ -29,7 +29,7 @@ func tellsSurrogatesApart(source string) bool {
 	return surrogate.MatchString(strings.ReplaceAll(strings.ToLower(source), `\ud800-\udfff`, ""))
 }
 
-// tag returns the range that identifies a class.
+// tag returns the unique character range that is added to class, so that regexp2 can distinguish it from other classes.
 func (t *translator) tag(class string) string {
 	n, ok := t.tags[class]
 	if !ok {
@@ -39,7 +39,7 @@ func (t *translator) tag(class string) string {
 	return fmt.Sprintf(`\u4e00-\u%04x`, 0x4f00+n%0x5000)
 }
 
-// surrogateClass returns an expression for a class that may name surrogates.
+// surrogateClass rewrites a character class that may contain surrogates, so that regexp2 matches it correctly.
 func (t *translator) surrogateClass(class string) string {
 	if t.tags == nil || !surrogate.MatchString(class) {
 		return class
@@ -51,7 +51,8 @@ func (t *translator) surrogateClass(class string) string {
 	return "(?:(?!" + notSurrogate + ")" + open + t.tag(class) + class[len(open):] + "|(?=" + notSurrogate + ")" + class + ")"
 }
 
-// surrogates translates the escaped surrogate or the pair at the current position, and reports whether there is one.
+// surrogates translates an escaped surrogate or a surrogate pair at the current position. It returns false if there is
+// neither.
 func (t *translator) surrogates() bool {
 	if t.tags == nil {
 		return false

@@ -28,7 +28,7 @@ func (m *Map) Comment() string {
 	return comment + base64.StdEncoding.EncodeToString(data) + "\n"
 }
 
-// Split separates a script and the map in its last line. The map is nil if there is none.
+// Split separates a script from the inline source map on its last line. The map is nil if there is none.
 func Split(code []byte) ([]byte, *Map) {
 	last := bytes.TrimRight(code, "\r\n")
 	i := bytes.LastIndexByte(last, '\n') + 1
@@ -44,7 +44,8 @@ func Split(code []byte) ([]byte, *Map) {
 	return code[:i], m
 }
 
-// Embed makes text the only embedded source. It adds the name to the sources if nothing maps to it.
+// Embed stores text as the content of the named source, and removes the content of all other sources. It adds name to
+// m.Sources if necessary.
 func (m *Map) Embed(name, text string) {
 	if !slices.Contains(m.Sources, name) {
 		m.Sources = append(m.Sources, name)

@@ -4,7 +4,7 @@ package abort
 
 import (
 	"context"
-	_ "embed" // for the source
+	_ "embed" // for go:embed
 
 	"github.com/dop251/goja"
 
@@ -42,7 +42,7 @@ func New(vm *js.VM) *goja.Object { return script.Call(vm, "create").ToObject(vm.
 // Abort aborts a signal with an AbortError as the reason.
 func Abort(vm *js.VM, signal *goja.Object) { script.Call(vm, "abort", signal) }
 
-// Signal returns v as an AbortSignal, or throws a TypeError whose message begins with what.
+// Signal returns v as an AbortSignal, or throws a TypeError. The parameter "what" is the prefix of the error message.
 func Signal(vm *js.VM, what string, v goja.Value) *goja.Object {
 	if script.Is(vm, "is", v) {
 		return v.ToObject(vm.Runtime())

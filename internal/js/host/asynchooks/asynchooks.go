@@ -2,7 +2,7 @@
 package asynchooks
 
 import (
-	_ "embed" // for the source
+	_ "embed" // for go:embed
 
 	"github.com/dop251/goja"
 

@@ -4,7 +4,7 @@ package blob
 
 import (
 	"bytes"
-	_ "embed" // for the source
+	_ "embed" // for go:embed
 	"errors"
 	"io"
 

@@ -46,7 +46,7 @@ func encode(vm *js.VM, form goja.Value) (data []byte, kind string) {
 	return buf.Bytes(), w.FormDataContentType()
 }
 
-// Form parses a body with the Content-Type kind into a FormData.
+// Form parses a body into a FormData. kind is the body's Content-Type.
 func Form(vm *js.VM, data []byte, kind string) goja.Value {
 	form := native.Rethrow(vm.Runtime().New(script.Object(vm).Get("FormData")))
 	add := native.Callback(vm, "append", form.Get("append"))

@@ -88,7 +88,8 @@ func (c *class) construct(call goja.ConstructorCall) *goja.Object {
 // object returns a Buffer backed by b. The script takes ownership of b.
 func (c *class) object(b []byte) goja.Value { return c.view(c.vm.ArrayBuffer(b)) }
 
-// view returns a Buffer for the arguments (arrayBuffer, offset, length).
+// view returns a Buffer over an existing ArrayBuffer. args holds the ArrayBuffer, and optionally an offset and a
+// length.
 func (c *class) view(args ...goja.Value) goja.Value {
 	return native.Rethrow(c.bytes(c.ctor, args...))
 }

@@ -79,7 +79,7 @@ func lowBytes(s goja.String) []byte {
 	return b
 }
 
-// units returns an encoder that maps each masked byte to one code unit.
+// units returns an encoder that converts each byte b to the UTF-16 code unit b&mask.
 func units(mask byte) func(*js.VM, []byte) goja.Value {
 	return func(_ *js.VM, b []byte) goja.Value {
 		units := make([]uint16, len(b))
@@ -114,7 +114,7 @@ func fromHex(s goja.String) []byte {
 	return b[:n]
 }
 
-// fromBase64 decodes both alphabets, up to the first '='; other characters are skipped.
+// fromBase64 decodes standard or URL-safe base64. It stops at the first '=' and skips invalid characters.
 func fromBase64(s goja.String) []byte {
 	digits := s.String()
 	if i := strings.IndexByte(digits, '='); i >= 0 {
@@ -131,7 +131,7 @@ func fromBase64(s goja.String) []byte {
 		}
 		return -1
 	}, digits)
-	if len(digits)%4 == 1 { // six bits are less than a byte
+	if len(digits)%4 == 1 { // a single trailing digit has only six bits, too few for a byte
 		digits = digits[:len(digits)-1]
 	}
 	b, _ := base64.RawStdEncoding.DecodeString(digits) // only valid characters remain

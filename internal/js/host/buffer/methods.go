@@ -35,7 +35,7 @@ var methods = func() map[string]native.Method[*class] {
 	return all
 }()
 
-// part slices b by the optional arguments start and end.
+// part returns b[start:end], where start and end are optional JavaScript arguments.
 func part(b []byte, start, end goja.Value) []byte {
 	to := between(end, len(b), len(b))
 	return b[min(between(start, 0, len(b)), to):to]
@@ -150,7 +150,8 @@ func (c *class) pattern(v, name goja.Value) []byte {
 	return []byte{byte(v.ToInteger())}
 }
 
-// slice returns a view of the same memory, as in Node and unlike Uint8Array.prototype.slice.
+// slice implements Buffer.prototype.slice. As in Node.js, the result shares memory with the receiver, whereas
+// Uint8Array.prototype.slice copies.
 func (c *class) slice(call goja.FunctionCall) goja.Value {
 	c.this(call)
 	this := call.This.(*goja.Object)

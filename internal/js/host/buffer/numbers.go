@@ -108,7 +108,8 @@ func writer(name string, n *number, big bool) func(*class, goja.FunctionCall) go
 	}
 }
 
-// place returns the bytes of the number at offset, and the offset after them.
+// place returns the part of b that holds the number at offset, and the offset of the next byte. It throws if the number
+// does not fit in b.
 func (c *class) place(name string, b []byte, size int, offset, length goja.Value) ([]byte, int) {
 	if size == 0 {
 		n := length.ToFloat()

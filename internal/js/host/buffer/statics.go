@@ -49,7 +49,7 @@ func (c *class) from(call goja.FunctionCall) goja.Value {
 	return made
 }
 
-// fromPlain is like from, but does not call valueOf. It returns nil for an unsupported value.
+// fromPlain is like [class.from], but does not call valueOf. It returns nil for an unsupported value.
 func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	if goja.IsString(v) {

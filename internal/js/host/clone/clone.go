@@ -28,7 +28,7 @@ var script = native.NewScript("structuredClone", source, func(vm *js.VM) []goja.
 	return []goja.Value{fn("classify", classify), fn("share", share), fn("detach", detach), fn("refuse", refuse)}
 })
 
-// classify returns the type to clone v as, or throws a DataCloneError.
+// classify is like kindOf, but throws a DataCloneError if v cannot be cloned.
 func classify(vm *js.VM, v goja.Value) goja.Value {
 	if kind := kindOf(v); kind != "" {
 		return vm.Runtime().ToValue(kind)
@@ -37,7 +37,7 @@ func classify(vm *js.VM, v goja.Value) goja.Value {
 	return nil
 }
 
-// kindOf returns the type to clone v as, or "" if it cannot be cloned.
+// kindOf returns the type name that determines how v is cloned, or "" if v cannot be cloned.
 func kindOf(v goja.Value) string {
 	obj, ok := v.(*goja.Object)
 	if !ok {

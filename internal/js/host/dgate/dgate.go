@@ -32,7 +32,8 @@ func Module(others []js.Module, more ...js.Export) js.Module {
 	return js.Module{Name: "dgate", Exports: exports}
 }
 
-// failure is an error that scripts see as a GoError, goja's class for errors from Go. fail throws it for compatibility.
+// failure is the error that the script function fail() throws. For compatibility, scripts see it as a GoError, which is
+// goja's class for errors from Go.
 type failure string
 
 func (f failure) Error() string { return string(f) }
@@ -76,7 +77,8 @@ func sleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 // asyncSleep returns a promise that is fulfilled after the given duration.
 func asyncSleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 	d := native.Duration(vm, "asyncSleep", call.Argument(0))
-	if d >= time.Millisecond { // a shorter timer would not yield
+	// A shorter timer could fire without the script ever yielding, so short sleeps use a goroutine instead.
+	if d >= time.Millisecond {
 		return js.Sleep(vm, d)
 	}
 	return js.Async(vm,

@@ -69,7 +69,7 @@ func (r *retrier) try(i int) goja.Value {
 	return nil
 }
 
-// async continues after an attempt that returned a promise.
+// async runs the remaining attempts asynchronously, after an attempt has returned a promise.
 func (r *retrier) async(first goja.Value) goja.Value {
 	promise, resolve, reject := r.vm.NewPromise()
 	var fulfilled, rejected *goja.Object

@@ -20,7 +20,8 @@ import (
 )
 
 // charset is a character encoding. Its decode function returns the decoded text and reports whether the input was
-// valid. Unless end marks the final chunk, the bytes of an incomplete last character are returned in rest.
+// valid. If a chunk ends in the middle of a character and is not the final chunk, decode also returns the leftover
+// bytes.
 type charset struct {
 	name   string
 	decode func(data []byte, end bool) (text string, rest []byte, ok bool)

@@ -29,7 +29,8 @@ func Text() []js.Export {
 	}
 }
 
-// The classes are cached under these keys, so that every export refers to the same class.
+// These are the VM.Value keys of the two classes. Caching ensures that the global and the module export are the same
+// class.
 type (
 	encoderKey struct{}
 	decoderKey struct{}

@@ -16,9 +16,9 @@ import (
 
 // body is the content of a Request or a Response: bytes, a Go reader or a ReadableStream. A nil *body means no body.
 type body struct {
-	data   []byte       // the content, if there is neither src nor stream
+	data   []byte       // the content, if src and stream are both nil
 	shared bool         // data is shared with a clone
-	src    *source      // the content, if there is no stream
+	src    *source      // reads the content, if stream is nil
 	stream *goja.Object // the ReadableStream exposed to the script, or nil
 	length int64        // length of stream in bytes, or 0 if unknown; set by take
 	done   bool         // the content has been consumed or moved to another body
@@ -91,7 +91,7 @@ func (b *body) open(vm *js.VM) *goja.Object {
 	return b.stream
 }
 
-// content is a reader over an in-memory body. It keeps the byte slice so that take can get the bytes back from an
+// content is a reader over an in-memory body. It keeps the byte slice so that [body.take] can recover the bytes of an
 // unread stream without copying them.
 type content struct {
 	*bytes.Reader
@@ -165,7 +165,7 @@ func (b *body) reader() io.ReadCloser {
 	return content{bytes.NewReader(b.data), b.data}
 }
 
-// reads returns a method that consumes the whole body.
+// reads returns a JavaScript method, such as arrayBuffer(), that reads the whole body and passes it to convert.
 func reads(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
 	return readsTyped(func(vm *js.VM, data []byte, _ string) goja.Value { return convert(vm, data) })
 }
@@ -197,7 +197,8 @@ func readsTyped(convert func(vm *js.VM, data []byte, kind string) goja.Value) na
 	}}
 }
 
-// all reads the whole content, which must have no other reader, and returns a promise of the converted result.
+// all reads the whole body, passes it to convert, and returns a promise of the result. The body must have no other
+// reader.
 func (b *body) all(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	limit := vm.Limits().Body
 	switch {
@@ -228,7 +229,7 @@ func rejected(vm *js.VM, v goja.Value) goja.Value {
 	return promise
 }
 
-// settled returns a settled promise of the converted data.
+// settled calls convert immediately and returns its result or exception as a promise.
 func settled(vm *js.VM, data []byte, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	return native.Promise(vm, func() goja.Value { return convert(vm, data) })
 }

@@ -23,7 +23,7 @@ func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 		return nil, typeError("fetch: " + err.Error())
 	}
 	req.Header = r.outgoing()
-	if host := r.header.Get("Host"); host != "" && !r.c.came(host) {
+	if host := r.header.Get("Host"); host != "" && !r.c.isIncomingHost(host) {
 		req.Host = host
 	}
 	switch {
@@ -41,7 +41,7 @@ func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 	return req, nil
 }
 
-// pipe returns a reader of the body's stream. If the stream errors, the exchange is aborted with its reason.
+// pipe returns a Go reader for the body's ReadableStream. If the stream fails, x is aborted with the stream's error.
 func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	vm := c.vm
 	r, w := io.Pipe()

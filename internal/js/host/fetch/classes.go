@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Globals returns the classes Request and Response, and navigator, which holds the User-Agent of fetch.
+// Globals returns the globals Request, Response and navigator. navigator.userAgent is the default User-Agent of fetch.
 func Globals() []js.Global {
 	return []js.Global{
 		{Name: "Request", New: func(vm *js.VM) goja.Value { return classesOf(vm).requests().Constructor }},
@@ -92,10 +92,10 @@ func (m *message) get(key string) goja.Value {
 	return nil
 }
 
-// set handles an assignment to a Request or Response. It throws if has is true, because the built-in properties are
-// read-only. For any other property it returns false.
-func (m *message) set(kind string, has bool, key string) bool {
-	if has {
+// set handles an assignment to a property of a Request or Response. Built-in properties are read-only, so it throws if
+// builtin is true. Otherwise it returns false.
+func (m *message) set(kind string, builtin bool, key string) bool {
+	if builtin {
 		m.c.vm.ThrowType("%s of a %s cannot be set", key, kind)
 	}
 	return false

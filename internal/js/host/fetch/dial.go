@@ -111,8 +111,9 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 // Forbidden returns an error if Options.Forbidden covers target, regardless of the policy.
 func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().forbidden(target) }
 
-// Minds reports whether the IP address of a connection to port must be checked. This is the case if Options.Forbidden
-// has an entry with that port, or if a script chose the target (scripted) and the policy is not Any.
+// Minds reports whether a connection to port needs an IP address check. A check is needed if Options.Forbidden has an
+// entry with that port. It is also needed if the policy is not Any and scripted is true, meaning that a script chose
+// the target.
 func (c *Client) Minds(port uint16, scripted bool) bool {
 	r := c.rules.Load()
 	return scripted && r.Policy != Any || slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })

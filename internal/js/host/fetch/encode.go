@@ -77,7 +77,8 @@ func (e *encoder) decide(head []byte) {
 // isText reports whether head, the start of a body, looks like plain text and therefore is not compressed.
 func isText(head []byte) bool {
 	const sample = 256
-	if len(head) == 1 || string(head) == "x^" { // may be empty Brotli, or a zlib header
+	// A single byte may be an empty Brotli stream, and "x^" is a valid zlib header.
+	if len(head) == 1 || string(head) == "x^" {
 		return false
 	}
 	for i, r := range string(head[:min(len(head), sample)]) {

@@ -25,7 +25,7 @@ const userAgent = "DGate-Client/1.0"
 // maxHeader is the maximum size of a response header, in bytes.
 const maxHeader = 1 << 20
 
-// maxRedirects is the most redirects that a request follows.
+// maxRedirects is the maximum number of redirects that a request follows.
 const maxRedirects = 20
 
 // Policy restricts the addresses that scripts may connect to.
@@ -73,7 +73,8 @@ type Client struct {
 	// Services resolves the services that scripts can call by name. It may be nil, and must not change while scripts
 	// run.
 	Services Services
-	// Instead, if not nil, replaces the normal transports for all requests. It must not change while scripts run.
+	// Instead is an optional transport that replaces the normal transports for all requests. It must not change while
+	// scripts run.
 	Instead http.RoundTripper
 
 	rules  atomic.Pointer[rules]
@@ -136,9 +137,9 @@ func (c *Client) fetch(vm *js.VM, call goja.FunctionCall) goja.Value {
 	})
 }
 
-// send calls read to build a request, sends the request, and returns a promise of the response. If read also returns a
-// service, the request uses that service's transport. If read throws because of invalid arguments, the promise is
-// rejected.
+// send sends the request that the read callback builds, and returns a promise of the response. If the callback also
+// returns a service, that service's transport is used. If the callback throws because of invalid arguments, the promise
+// is rejected.
 func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	var req *Request
 	var to *service
@@ -207,7 +208,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 	begin := time.Now()
 	resp, err := client.Do(r) //nolint:bodyclose // exchange.end closes the body
 	if err != nil {
-		err = x.failed(unplaced(r, err))
+		err = x.failed(redactURL(r, err))
 		x.end()
 		if errors.Is(err, errAborted) { // use the script's abort reason
 			return nil

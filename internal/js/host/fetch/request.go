@@ -33,11 +33,13 @@ type Request struct {
 
 var _ goja.DynamicObject = (*Request)(nil)
 
-var requestKeys = []string{"method", "url", "headers", "bodyUsed", "redirect"} // signal is lazy, so it is omitted
+// requestKeys lists the enumerable properties of a Request. It omits "signal", so that enumerating them does not create
+// an AbortSignal.
+var requestKeys = []string{"method", "url", "headers", "bodyUsed", "redirect"}
 
 // Get implements goja.DynamicObject.
 func (r *Request) Get(key string) goja.Value {
-	r.c.saw(r)
+	r.c.recordIncomingHost(r)
 	rt := r.c.vm.Runtime()
 	switch key {
 	case "method":
@@ -63,7 +65,8 @@ func (r *Request) newSignal() *goja.Object {
 		settle := js.Subscribe(vm)
 		r.leaves(func() {
 			settle(func() {
-				js.Retire(vm) // aborting may break work that later requests on this VM share
+				// Do not reuse the VM: the abort may cancel work that the script has cached for later requests.
+				js.Retire(vm)
 				abort.Abort(vm, signal)
 			})
 		})
@@ -90,7 +93,7 @@ func (r *Request) Keys() []string { return requestKeys }
 func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 	r := &Request{message: message{c: c}, method: http.MethodGet, redirect: "follow"}
 	if from, ok := native.Data[*Request](input); ok {
-		c.saw(from)
+		c.recordIncomingHost(from)
 		r.method, r.url, r.redirect = from.method, from.url, from.redirect
 		r.timeout, r.signal, r.leaves = from.timeout, from.signal, from.leaves
 		r.header = from.header.Clone()
@@ -248,9 +251,9 @@ type RequestInit struct {
 	// TooLarge is the error that a script gets when it buffers a body that exceeds the limit. If TooLarge is nil, a
 	// generic error is used.
 	TooLarge error
-	// Leaves registers gone as a callback for when the client disconnects. gone aborts the request's signal, and may be
-	// called at most once, from any goroutine. Leaves is called when the script first accesses the signal, and is nil
-	// if disconnects cannot be detected.
+	// Leaves registers a callback to run when the client disconnects. The callback aborts the request's signal. It may
+	// be called at most once, from any goroutine. Leaves is called when the script first accesses the signal, and is
+	// nil if disconnects cannot be detected.
 	Leaves func(gone func())
 }
 
@@ -280,8 +283,8 @@ type incoming struct {
 	earlier string // the Host of an earlier call, whose callbacks may still run
 }
 
-// saw records the Host of an incoming request.
-func (c *classes) saw(r *Request) {
+// recordIncomingHost records the Host of an incoming request.
+func (c *classes) recordIncomingHost(r *Request) {
 	switch call := c.vm.Call(); {
 	case r.host == "":
 	case call == 0:
@@ -293,8 +296,8 @@ func (c *classes) saw(r *Request) {
 	}
 }
 
-// came reports whether host is the Host of the running call's incoming request.
-func (c *classes) came(host string) bool {
+// isIncomingHost reports whether host is the Host of the running call's incoming request.
+func (c *classes) isIncomingHost(host string) bool {
 	if c.vm.Call() == 0 {
 		return host == c.incoming.host || host == c.incoming.earlier
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// Services resolves a service in a namespace to its base URL and its transport. The error is shown to the script's
-// author. The function may block until the services are available.
+// Services returns the base URL and the transport of a service in a namespace. Its error is shown to the script's
+// author. It may block until the services are available.
 type Services func(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, _ error)
 
 // service is the destination of a request to a named service.
@@ -28,7 +28,8 @@ type service struct {
 
 type serviceKey struct{}
 
-// Service returns the export service(name) of "dgate", which returns an object with fetch(path, options).
+// Service returns the function service(name) of the "dgate" module. That function returns an object with the method
+// fetch(path, options).
 func (c *Client) Service() js.Export {
 	return native.Function("service", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		if !goja.IsString(call.Argument(0)) {
@@ -69,7 +70,7 @@ func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Req
 	return req, &service{base, to}
 }
 
-// maxLoops is the most times that a chain of requests may pass through a gateway.
+// maxLoops is the maximum number of times that a chain of requests may pass through a gateway.
 const maxLoops = 10
 
 // loopHeader is the loop detection header of RFC 8586.
@@ -93,10 +94,10 @@ func (s *service) has(u *url.URL) bool {
 	return sameOrigin(s.base, u) && (u.EscapedPath() == s.base.EscapedPath() || strings.HasPrefix(u.EscapedPath(), s.base.EscapedPath()+"/"))
 }
 
-// unplaced removes misleading or sensitive parts of the URL from a request error. For a service request, it removes the
-// whole URL, which names the first upstream even if a different upstream failed. For other requests, it removes the
+// redactURL removes misleading or sensitive parts of the URL from a request error. For a service request, it removes
+// the whole URL, which names the first upstream even if a different upstream failed. For other requests, it removes the
 // query, which often contains a secret.
-func unplaced(r *http.Request, err error) error {
+func redactURL(r *http.Request, err error) error {
 	at, ok := errors.AsType[*url.Error](err)
 	switch {
 	case !ok:

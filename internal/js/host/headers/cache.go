@@ -43,7 +43,8 @@ func cacheOf(vm *js.VM) *cache {
 // VM does not keep the last request in memory.
 func Forget(vm *js.VM) { cacheOf(vm).last = nil }
 
-// prototype returns a prototype with Symbol.iterator, which dynamic objects cannot have themselves.
+// prototype returns a prototype object that provides Symbol.iterator. It is needed because goja's dynamic objects
+// cannot have symbol keys.
 func (c *cache) prototype() *goja.Object {
 	if c.proto == nil {
 		c.proto = native.Iterable(c.vm, func(call goja.FunctionCall) goja.Value { return entries(c, call) })
@@ -71,8 +72,8 @@ func (c *cache) name(what, name string) string {
 	return c.canonical(name)
 }
 
-// Name validates and canonicalizes a header name. If it is invalid, Name throws a TypeError whose message begins with
-// what.
+// Name returns v as a canonical header name, or throws a TypeError if v is invalid. The parameter "what" is the prefix
+// of the error message.
 func Name(vm *js.VM, what string, v goja.Value) string {
 	return cacheOf(vm).name(what, v.String())
 }
@@ -123,7 +124,7 @@ func (c *cache) values(v goja.Value) []string {
 }
 
 // From converts a script's value to headers. It accepts another headers object, an iterable of name-value pairs, or a
-// record. Error messages begin with what.
+// record. The parameter "what" is the prefix of error messages.
 func From(vm *js.VM, what string, v goja.Value) http.Header {
 	h := make(http.Header)
 	if native.Missing(v) {

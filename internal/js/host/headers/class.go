@@ -16,8 +16,8 @@ func Global() js.Global {
 	return js.Global{Name: "Headers", New: func(vm *js.VM) goja.Value { return cacheOf(vm).headers().Constructor }}
 }
 
-// Web returns a standard Headers object backed by h. The object is created on the View's first use, so later calls
-// cannot change its VM or class.
+// Web returns a standard Headers object backed by h. A View creates its JavaScript object only once. If the object
+// already exists, it keeps its original VM and class.
 func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.c, v.web = cacheOf(vm), true
@@ -44,7 +44,7 @@ func (c *cache) headers() *native.Made {
 // with the gateway's other header objects.
 var webMethods = map[string]native.Method[*cache]{
 	"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		name := c.asked("get", call)
+		name := c.nameArg("get", call)
 		values, ok := c.of(call.This).h[name]
 		if !ok {
 			return goja.Null()
@@ -52,7 +52,7 @@ var webMethods = map[string]native.Method[*cache]{
 		return c.vm.Runtime().ToValue(strings.Join(values, ", "))
 	}},
 	"set": {Arity: 2, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		name, value := c.asked("set", call), c.webValue("set", call)
+		name, value := c.nameArg("set", call), c.webValue("set", call)
 		c.of(call.This).h[name] = []string{value}
 		return goja.Undefined()
 	}},
@@ -61,7 +61,7 @@ var webMethods = map[string]native.Method[*cache]{
 	"delete": {Arity: 1, Call: webDelete},
 	"del":    {Arity: 1, Call: webDelete},
 	"has": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		_, ok := c.of(call.This).h[c.asked("has", call)]
+		_, ok := c.of(call.This).h[c.nameArg("has", call)]
 		return c.vm.Runtime().ToValue(ok)
 	}},
 	"keys":         {Call: iterate(func(name, _ string) any { return name })},
@@ -74,8 +74,8 @@ var webMethods = map[string]native.Method[*cache]{
 	}},
 }
 
-// asked validates and returns a method's header name argument.
-func (c *cache) asked(method string, call goja.FunctionCall) string {
+// nameArg validates and returns a method's header name argument.
+func (c *cache) nameArg(method string, call goja.FunctionCall) string {
 	return c.name("headers."+method, call.Argument(0).String())
 }
 
@@ -90,18 +90,19 @@ func (c *cache) webValue(method string, call goja.FunctionCall) string {
 }
 
 func webAppend(c *cache, call goja.FunctionCall) goja.Value {
-	name, value := c.asked("append", call), c.webValue("append", call)
+	name, value := c.nameArg("append", call), c.webValue("append", call)
 	v := c.of(call.This)
 	v.h[name] = append(v.h[name], value)
 	return goja.Undefined()
 }
 
 func webDelete(c *cache, call goja.FunctionCall) goja.Value {
-	delete(c.of(call.This).h, c.asked("delete", call))
+	delete(c.of(call.This).h, c.nameArg("delete", call))
 	return goja.Undefined()
 }
 
-// iterate returns a method that returns an iterator with one item per header.
+// iterate builds an iterator method of Headers, such as entries(). The item function converts each header to the value
+// that the iterator yields.
 func iterate(item func(name, value string) any) func(*cache, goja.FunctionCall) goja.Value {
 	return func(c *cache, call goja.FunctionCall) goja.Value {
 		var items []any
@@ -117,7 +118,7 @@ func webEntries(c *cache, call goja.FunctionCall) goja.Value {
 
 func webValues(c *cache, call goja.FunctionCall) goja.Value {
 	if len(call.Arguments) > 0 {
-		return native.Strings(c.vm, c.of(call.This).h[c.asked("values", call)])
+		return native.Strings(c.vm, c.of(call.This).h[c.nameArg("values", call)])
 	}
 	return iterate(func(_, value string) any { return value })(c, call)
 }

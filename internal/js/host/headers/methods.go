@@ -6,7 +6,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// methods are the methods of a header object. init fills the table to avoid an initialization cycle through clone.
+// methods holds the methods of a header object. It is filled in by init, because the clone method refers back to it and
+// would cause an initialization cycle.
 var methods map[string]native.Method[*cache]
 
 func init() {

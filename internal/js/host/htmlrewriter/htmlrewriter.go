@@ -4,7 +4,7 @@
 package htmlrewriter
 
 import (
-	_ "embed" // for the source
+	_ "embed" // for go:embed
 
 	"github.com/dop251/goja"
 

@@ -24,8 +24,8 @@ type options struct {
 	obj  *goja.Object
 }
 
-// read wraps the options argument v. It throws if an option is undefined or not listed in names, because such an error
-// would otherwise silently disable a check.
+// read wraps the options argument v. It throws if an option has the value undefined or is not listed in names.
+// Otherwise, a typo could silently disable a check.
 func read(vm *js.VM, what string, v goja.Value, names ...string) options {
 	o := options{vm: vm, what: what}
 	obj, ok := v.(*goja.Object)
@@ -48,7 +48,7 @@ func (o options) fail(format string, args ...any) {
 	o.vm.ThrowType("%s: %s", o.what, fmt.Sprintf(format, args...))
 }
 
-// only returns which of the mutually exclusive options is set, or "".
+// only returns the name of the one option in names that is set, or "" if none is. It throws if several are set.
 func (o options) only(names ...string) string {
 	names = slices.DeleteFunc(names, func(name string) bool { return o.obj.Get(name) == nil })
 	if len(names) > 1 {

@@ -35,8 +35,8 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	if o.cost == 0 {
 		claim.Cost, claim.Mode = 1, ratelimit.Peek
 	}
-	// Record the arguments for comparison. A rehearsal's counters start at zero, so a lowered limit may not change any
-	// response.
+	// During a rehearsal, record the arguments so that a changed limit is reported. Comparing responses could miss the
+	// change, because a rehearsal's counters start at zero.
 	if run := rehearsal.Of(vm.Context()); run != nil {
 		run.Did(rehearsal.Effect{Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, o.burst, o.cost, o.timezone}})
 	}

@@ -16,7 +16,7 @@ type Class[C any] struct {
 	Arity int
 	// New creates the data of an instance. It throws by panicking.
 	New func(c C, call goja.ConstructorCall) goja.DynamicObject
-	// Methods are the instance methods, and Static the static ones.
+	// Methods holds the instance methods. Static holds the static methods.
 	Methods, Static map[string]Method[C]
 	// Properties lists the own properties of instances, so that instances of subclasses can inherit them.
 	Properties []string
@@ -24,7 +24,7 @@ type Class[C any] struct {
 	Iterator string
 }
 
-// Made is a class that has been instantiated on one VM.
+// Made is the JavaScript class that [Class.Make] has created on one VM.
 type Made struct {
 	// Constructor is the class's constructor function.
 	Constructor *goja.Object
@@ -73,7 +73,7 @@ func Data[T goja.DynamicObject](v goja.Value) (data T, ok bool) {
 	return data, ok
 }
 
-// Methods returns an object for a prototype chain, whose methods are created on first use.
+// Methods returns a prototype object that provides the methods in table. Each method is created on first use.
 func Methods[C any](vm *js.VM, c C, table map[string]Method[C]) *goja.Object {
 	return vm.Runtime().NewDynamicObject(&lazyMethods[C]{vm: vm, c: c, members: Members[C]{Table: table}})
 }
@@ -120,8 +120,9 @@ func (Opaque) Delete(string) bool { return true }
 // Keys implements goja.DynamicObject.
 func (Opaque) Keys() []string { return nil }
 
-// IsObjectMember reports whether name is a member of Object.prototype. Views of client-supplied data must not let the
-// client shadow these names, or query.hasOwnProperty("a") would call a string.
+// IsObjectMember reports whether name is a member of Object.prototype. Objects that expose client data must not let
+// that data shadow these members. Otherwise, a query parameter named hasOwnProperty would break
+// query.hasOwnProperty("a").
 func IsObjectMember(name string) bool {
 	switch name {
 	case "constructor", "hasOwnProperty", "isPrototypeOf", "propertyIsEnumerable", "toLocaleString", "toString", "valueOf",

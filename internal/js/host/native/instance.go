@@ -7,7 +7,7 @@ import (
 )
 
 // inner is the symbol of a hidden property. On an instance of a subclass, the property holds the object with the Go
-// data. On a prototype, its presence shows that inherit has already run.
+// data. On a prototype, it marks that [inherit] has already defined the accessors.
 var inner = goja.NewSymbol("data") //nolint:gochecknoglobals // symbols are compared by identity, and never change
 
 // Instance creates the object that the constructor class returns, backed by data. properties lists the properties that

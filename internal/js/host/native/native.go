@@ -130,7 +130,8 @@ func Entries(vm *js.VM, obj *goja.Object, fn func(name, v goja.Value)) {
 	})
 }
 
-// Iterable returns a prototype whose Symbol.iterator iterates over the array that entries returns.
+// Iterable returns a prototype with a Symbol.iterator method. The method calls the entries function and iterates over
+// the resulting array.
 func Iterable(vm *js.VM, entries func(goja.FunctionCall) goja.Value) *goja.Object {
 	proto := vm.Runtime().NewObject()
 	vm.Must(proto.SetSymbol(goja.SymIterator, vm.Func("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
@@ -217,8 +218,8 @@ func TypeName(v goja.Value) string {
 	return "boolean"
 }
 
-// Namespace returns the namespace of the running script. It throws outside a hook, where there is no namespace. what is
-// the calling function's name, for the error message.
+// Namespace returns the namespace of the running script. It throws outside a hook, where there is no namespace. The
+// parameter "what" names the calling function in the error message.
 func Namespace(vm *js.VM, what string) string {
 	scope := vm.Scope()
 	switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Script is host code that is written in JavaScript, as a function expression. A VM calls it once, when its result is
-// first needed.
+// Script is a part of a host module that is written in JavaScript. Its source is a function expression. Each VM calls
+// the function once, when the result is first needed.
 type Script struct {
 	name    string
 	program func() *goja.Program // compiled once per process
@@ -62,8 +62,8 @@ func (s *Script) Call(vm *js.VM, name string, args ...goja.Value) goja.Value {
 	return Invoke(Callback(vm, name, s.Object(vm).Get(name)), goja.Undefined(), args...)
 }
 
-// Is calls the script's function named test with v, and returns the result as a bool. If the script has not run yet, Is
-// returns false without running it, because no instance of its classes can exist.
+// Is calls one of the script's type predicates on v. test is the name of the predicate. If the script has not run yet,
+// no instance of its classes can exist, so Is returns false without running it.
 func (s *Script) Is(vm *js.VM, test string, v goja.Value) bool {
 	_, ok := v.(*goja.Object)
 	return ok && s.made(vm).Object != nil && s.Call(vm, test, v).ToBoolean()

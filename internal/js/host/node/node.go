@@ -20,7 +20,8 @@ import (
 //go:embed *.js
 var files embed.FS
 
-// module describes a module that is written in JavaScript. Its source is a function that receives the exports in needs.
+// module describes a module that is written in JavaScript. Its source is a function that receives the dependencies
+// listed in the needs field.
 type module struct {
 	name    string
 	exports []string

@@ -29,7 +29,7 @@ func Module(others ...js.Export) js.Module {
 	}, script.Exports("promisify", "inherits", "callbackify", "debuglog", "deprecate", "isDeepStrictEqual"), others)}
 }
 
-// Comparing returns the dependencies of the module "assert": inspect, and same(a, b, strict).
+// Comparing returns the two functions that the "assert" module depends on: inspect(value) and same(a, b, strict).
 func Comparing() []js.Export {
 	return append([]js.Export{{Name: "inspect", New: newInspect}}, script.Exports("same")...)
 }

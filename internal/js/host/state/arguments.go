@@ -75,11 +75,11 @@ func (p properties) get(name string) goja.Value {
 	return nil
 }
 
-// text returns a string property. The parameter without is the default for a missing property.
-func (p properties) text(name, without string) string {
+// text returns a string property, or fallback if the property is missing.
+func (p properties) text(name, fallback string) string {
 	v := p.get(name)
 	if v == nil {
-		return without
+		return fallback
 	}
 	if !goja.IsString(v) {
 		p.vm.ThrowType("%s: expected %s to be a string, got %s", p.what, name, native.TypeName(v))
@@ -120,21 +120,21 @@ func (p properties) texts(name string) []string {
 	return texts
 }
 
-// integer returns an integer property in the range [0, most]. The parameter without is the default for a missing
-// property.
-func (p properties) integer(name string, without, most int) int {
+// integer returns an integer property, or fallback if the property is missing. It throws unless the value is in the
+// range [0, limit].
+func (p properties) integer(name string, fallback, limit int) int {
 	v := p.get(name)
 	if v == nil {
-		return without
+		return fallback
 	}
-	if f := v.ToFloat(); goja.IsNumber(v) && f >= 0 && f <= float64(most) && f == float64(int(f)) {
+	if f := v.ToFloat(); goja.IsNumber(v) && f >= 0 && f <= float64(limit) && f == float64(int(f)) {
 		return int(f)
 	}
 	got := native.TypeName(v)
 	if goja.IsNumber(v) {
 		got = v.String()
 	}
-	p.vm.Throw(&js.RangeError{Message: fmt.Sprintf("%s: expected %s to be an integer from 0 to %d, got %s", p.what, name, most, got)})
+	p.vm.Throw(&js.RangeError{Message: fmt.Sprintf("%s: expected %s to be an integer from 0 to %d, got %s", p.what, name, limit, got)})
 	return 0
 }
 
@@ -156,7 +156,7 @@ func (p properties) condition() *Condition {
 	return &Condition{Version: uint64(p.integer("ifVersion", 0, maxInteger))}
 }
 
-// own throws if the object names a namespace other than the module's.
+// own throws if the object's "namespace" property is set to a namespace other than the calling module's.
 func (p properties) own(namespace string) {
 	if named := p.text("namespace", ""); named != "" && named != namespace {
 		p.vm.ThrowType("%s: a module of namespace %s cannot write to namespace %s", p.what, namespace, named)

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// maxChanges is the most documents that one call may change.
+// maxChanges is the maximum number of documents that one call may change.
 const maxChanges = 1000
 
 // addDocument implements addDocument({id, collection, data, expiresAt, increment}, {ifVersion}), which resolves to the

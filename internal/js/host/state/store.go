@@ -33,7 +33,7 @@ type Key struct{ Namespace, Collection, ID string }
 // Page selects a range of a collection's documents.
 type Page struct {
 	Namespace, Collection string
-	// Offset is the number of documents to skip, and Limit the most to return.
+	// Offset is the number of documents to skip. Limit is the maximum number to return.
 	Offset, Limit int
 	// MaxBytes limits the total size of the returned documents' data. Exceeding it is an error.
 	MaxBytes int64

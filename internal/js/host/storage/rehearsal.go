@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// store is the interface through which scripts use the cache. Live requests get a *Cache, and replayed requests a
-// replay.
+// store is the interface through which scripts use the cache. [Cache] implements it for live requests, and [replay]
+// implements it for replayed requests.
 type store interface {
 	get(k key) []byte
 	set(k key, value []byte, expires time.Time)

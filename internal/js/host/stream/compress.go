@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	_ "embed" // for the source
+	_ "embed" // for go:embed
 	"errors"
 	"io"
 
@@ -50,8 +50,8 @@ var formats = map[string]format{
 	},
 }
 
-// codec creates the two sides of a CompressionStream or DecompressionStream. They are joined by a pipe, so a write
-// waits until the other side is read.
+// codec creates the readable and writable sides of a CompressionStream or DecompressionStream. They are joined by a
+// pipe, so a write waits until the readable side is read.
 func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	class, name := call.Argument(0).String(), call.Argument(1).String()
 	f, ok := formats[name]

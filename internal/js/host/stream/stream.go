@@ -6,7 +6,7 @@ package stream
 import (
 	"bytes"
 	"context"
-	_ "embed" // for the sources
+	_ "embed" // for go:embed
 	"errors"
 	"io"
 	"slices"
@@ -69,7 +69,7 @@ func Globals() []js.Global {
 	)
 }
 
-// source is the underlying source of a stream from New.
+// source is the Go reader behind a stream created by [New].
 type source struct {
 	native.Opaque
 	io.ReadCloser

@@ -30,7 +30,7 @@ type Test struct {
 	Mode string `json:"mode"` // only, skip or ""
 }
 
-// Refused returns the placeholder that servers register in place of "dgate/test". Importing the placeholder fails.
+// Refused returns a version of "dgate/test" that fails when imported. Servers register it in place of the real module.
 func Refused() js.Module {
 	return js.Module{Name: Name, Refused: "only tests can import it, which `caddy dgate test` runs"}
 }

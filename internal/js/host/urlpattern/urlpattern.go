@@ -3,7 +3,7 @@
 package urlpattern
 
 import (
-	_ "embed" // for the source
+	_ "embed" // for go:embed
 	"fmt"
 	"regexp"
 	"strings"
@@ -38,7 +38,7 @@ var script = native.NewScript("URLPattern", source, native.Needs(
 // Global returns the URLPattern class.
 func Global() js.Global { return script.Exports("URLPattern")[0] }
 
-// components are the parts of a URL. All arrays of this package have this order.
+// components lists the parts of a URL. Every per-component array in this package uses the same order.
 var components = [...]string{"protocol", "username", "password", "hostname", "port", "pathname", "search", "hash"}
 
 // pattern is a compiled pattern. Its properties are the normalized components and hasRegExpGroups.
@@ -63,7 +63,8 @@ func (p *pattern) Get(key string) goja.Value {
 	return nil
 }
 
-// setOperation finds -- and && in a character class, which Go's regexp would take literally.
+// setOperation matches the set operators -- and && in a character class. Go's regexp package would treat them as
+// literal characters.
 var setOperation = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:\\.|[^\\])*\[(?:\\.|[^\\\]]|\[(?:\\.|[^\\\]])*\])*(?:--|&&)`)
 })
@@ -97,7 +98,8 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().NewDynamicObject(p)
 }
 
-// match takes the arguments pattern, input and base. The result is nil if the input does not match.
+// match matches a URL against a pattern. The JavaScript arguments are (pattern, input, base). The match result is nil
+// if the URL does not match.
 func match(vm *js.VM, call goja.FunctionCall) (*pattern, *spec.URLPatternResult) {
 	p, _ := native.Data[*pattern](call.Argument(0))
 	if init, ok := call.Argument(1).(*goja.Object); ok {

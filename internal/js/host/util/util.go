@@ -18,8 +18,9 @@ func Module() js.Module {
 	}}
 }
 
-// source implements readWriteBody(message, change). It reads the body of ctx.upstream() or ctx.request(), passes it to
-// change as a string, writes the result back, and returns a promise of the new body.
+// source implements readWriteBody(message, change), where message is ctx.upstream() or ctx.request(). The function
+// passes the body as a string to the change callback, and replaces the body with the result. It returns a promise of
+// the new body.
 const source = `(function (text, check) {
 	return async function readWriteBody(message, change) {
 		check(message, change);

@@ -68,7 +68,7 @@ func (p params) unsupported(what, name string, known []string) {
 	domexception.Throw(p.vm, "NotSupportedError", "%s: the %s %q is not supported, expected one of %s", p.what, what, name, strings.Join(known, ", "))
 }
 
-// hash returns the hash function that the hash member names.
+// hash returns the hash function named by the algorithm's "hash" parameter.
 func (p params) hash() string { return hashOf(p.vm, p.what, p.get("hash")) }
 
 func hashOf(vm *js.VM, what string, v goja.Value) string {
@@ -85,7 +85,7 @@ func hashOf(vm *js.VM, what string, v goja.Value) string {
 	return ""
 }
 
-// curve returns the elliptic curve that the namedCurve member names.
+// curve returns the elliptic curve named by the algorithm's "namedCurve" parameter.
 func (p params) curve() string {
 	name := native.Text(p.get("namedCurve"))
 	if curves[name] == nil {
@@ -94,10 +94,10 @@ func (p params) curve() string {
 	return name
 }
 
-// bytes returns a copy of a BufferSource member.
+// bytes returns a copy of the named algorithm parameter, which must be a BufferSource.
 func (p params) bytes(name string) []byte { return bytesOf(p.vm, p.what+": "+name, p.get(name)) }
 
-// integer returns an integer member, and throws if it is out of range.
+// integer returns the named algorithm parameter as an integer, and throws if it is out of range.
 func (p params) integer(name string, low, high int) int {
 	v := p.get(name)
 	f := v.ToFloat()

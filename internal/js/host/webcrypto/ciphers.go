@@ -85,7 +85,7 @@ func decryption(p params, k *key) transform {
 	return nil
 }
 
-// block returns a member that must be one AES block long.
+// block returns the named algorithm parameter, which must be exactly one AES block long.
 func (p params) block(name string) []byte {
 	b := p.bytes(name)
 	if len(b) != aes.BlockSize {
@@ -94,7 +94,7 @@ func (p params) block(name string) []byte {
 	return b
 }
 
-// optional returns an optional BufferSource member, or nil.
+// optional is like [params.bytes], but returns nil if the parameter is missing.
 func (p params) optional(name string) []byte {
 	if goja.IsUndefined(p.get(name)) {
 		return nil

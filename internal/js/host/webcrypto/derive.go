@@ -19,7 +19,7 @@ import (
 const (
 	// maxIterations is the maximum PBKDF2 iteration count, which takes about a third of a second.
 	maxIterations = 1_000_000
-	// maxDerived is the most bytes that one call derives.
+	// maxDerived is the maximum number of bytes that one call derives.
 	maxDerived = 256
 )
 

@@ -17,9 +17,10 @@ type rsaNumbers struct {
 	N       *big.Int
 	E       int
 	D, P, Q *big.Int
-	Dp      *big.Int `asn1:"optional"` // the key method requires Dp, Dq and Qinv
-	Dq      *big.Int `asn1:"optional"` // because Go is slow to compute missing values
-	Qinv    *big.Int `asn1:"optional"`
+	// [rsaNumbers.key] requires Dp, Dq and Qinv, because Go is slow to compute them if they are missing.
+	Dp   *big.Int `asn1:"optional"`
+	Dq   *big.Int `asn1:"optional"`
+	Qinv *big.Int `asn1:"optional"`
 }
 
 // rsaEncryption is the OID of RSA keys in PKCS #8.

@@ -30,7 +30,7 @@ type scheme struct {
 	sign   func(s signing, data []byte) ([]byte, error)
 	verify func(s signing, signature, data []byte) (bool, error)
 	slow   bool   // whether signing and decrypting take long
-	with   string // the other inputs of decryption, for the error message
+	with   string // names the parameters that affect decryption, for the error message when it fails
 }
 
 func (s *scheme) aes() bool { return strings.HasPrefix(s.name, "AES-") }

@@ -85,8 +85,8 @@ func holdsIntegers(t reflect.Type) bool {
 	return kind >= reflect.Int8 && kind <= reflect.Uint64
 }
 
-// job is an operation whose arguments have been parsed. The function do must not use the VM, and returns a []byte, a
-// bool, a *key, a *keyPair or a *jwk.
+// job is an operation whose arguments have been parsed. Its do field performs the operation and must not use the VM.
+// The result is a []byte, a bool, a *key, a *keyPair or a *jwk.
 type job struct {
 	slow bool // run on another goroutine
 	size int  // bytes of input
@@ -96,7 +96,8 @@ type job struct {
 // done returns a job with a precomputed result.
 func done(result any, err error) job { return job{do: func() (any, error) { return result, err }} }
 
-// operation exports a function that always returns a promise: an exception in prepare rejects it.
+// operation defines a crypto.subtle method that runs the job returned by prepare. The method always returns a promise.
+// If prepare throws, the promise is rejected.
 func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) js.Export {
 	return native.Function(name, arity, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		var j job
@@ -129,7 +130,7 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 // processors limits the number of concurrent slow jobs.
 var processors = sync.OnceValue(func() chan struct{} { return make(chan struct{}, runtime.GOMAXPROCS(0)) })
 
-// queued calls do once a processor is free.
+// queued waits until a processor is free, and then calls the given function.
 func queued(ctx context.Context, do func() (any, error)) (any, error) {
 	select {
 	case processors() <- struct{}{}:

@@ -42,7 +42,7 @@ type conn struct {
 	abort context.CancelFunc
 
 	ws      *websocket.Conn // set by dial
-	largest int             // size of the largest message received so far, which is charged to bodies
+	largest int             // size of the largest message so far; this many bytes are charged to the memory budget
 
 	buffered atomic.Int64  // bytes in the queue or being written
 	wake     chan struct{} // tells the writer that c.queue or c.closing has changed
@@ -146,7 +146,8 @@ func (c *conn) write() {
 		c.mu.Unlock()
 		for i, m := range batch {
 			if c.ws.Write(c.life, m.kind, m.data) != nil {
-				<-c.life.Done() // receive first delivers the messages that have arrived, then reports the failure
+				// Leave the failure for c.receive to report, after it has delivered the messages that already arrived.
+				<-c.life.Done()
 				return
 			}
 			c.buffered.Add(-int64(len(m.data)))
@@ -187,7 +188,8 @@ func (c *conn) receive(context.Context) (message, error) {
 	c.mu.Lock()
 	closing := c.closing != nil
 	c.mu.Unlock()
-	if closing && (errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled)) { // handshake may have read the peer's frame
+	// c.handshake may have consumed the peer's close frame. In that case, the connection was closed normally.
+	if closing && (errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled)) {
 		select {
 		case <-c.done:
 			if c.accepted != nil {

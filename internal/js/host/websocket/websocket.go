@@ -4,7 +4,7 @@ package websocket
 
 import (
 	"context"
-	_ "embed" // for the source
+	_ "embed" // for go:embed
 	"net/http"
 	"slices"
 

@@ -123,7 +123,7 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 	return list
 }
 
-// paramsOf returns the params that are a method's receiver.
+// paramsOf returns the URLSearchParams instance on which a method was called.
 func (c *classes) paramsOf(this goja.Value) *params {
 	if p, ok := native.Data[*params](this); ok {
 		return p

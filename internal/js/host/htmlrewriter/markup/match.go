@@ -7,8 +7,8 @@ import (
 	"golang.org/x/net/html"
 )
 
-// matches is the selector matching state of an open element. own and within are bit sets with one bit for each selector
-// step, numbered consecutively across all rules.
+// matches is the selector matching state of an open element. Its bit sets have one bit per selector [step]. The steps
+// of all rules are numbered consecutively.
 type matches struct {
 	own      *big.Int // steps that the element matches
 	within   *big.Int // steps that the element or one of its ancestors matches

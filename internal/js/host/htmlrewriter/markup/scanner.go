@@ -22,7 +22,7 @@ type scanner struct {
 	eof     bool
 	limit   int64  // maximum size of a token, in bytes
 	rawTag  string // the element whose raw text comes next, such as script
-	rescans int    // bytes rescanned so far, minus rescansPerByte for each byte of input
+	rescans int    // rescan budget used so far; see freeRescans
 
 	z   *html.Tokenizer // nil if a new tokenizer must be started at pos
 	src window
@@ -35,7 +35,8 @@ const (
 	rescansPerByte = 4
 )
 
-// window is the input of one tokenizer: prefix followed by rest. drained records that the tokenizer read past the end.
+// window is the reader that feeds one tokenizer. It yields the prefix field and then the rest field, and sets drained
+// if the tokenizer asks for more.
 type window struct {
 	prefix, rest []byte
 	drained      bool

@@ -46,7 +46,7 @@ type Unit struct {
 	OnEndTag any
 
 	raw        []byte
-	changed    bool // raw is outdated
+	changed    bool // whether the unit was modified, so that its raw bytes are outdated
 	newName    string
 	attributes []Attribute
 	tail       string // the part of a start tag after the attributes; empty until Attributes has parsed the tag
@@ -96,7 +96,7 @@ func (u *Unit) Text() string {
 	switch {
 	case strings.HasPrefix(s, "<?"):
 		return strings.TrimSuffix(s[1:], ">")
-	case !ok: // <!x> and </1>
+	case !ok: // markup that HTML parses as a bogus comment, such as <!x> or </1>
 		return strings.TrimSuffix(s[2:], ">")
 	case body == ">" || body == "->":
 		return ""

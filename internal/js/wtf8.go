@@ -9,48 +9,47 @@ import (
 	"github.com/dop251/goja"
 )
 
-// JavaScript strings may contain lone surrogates, which UTF-8 cannot encode: slice leaves them when it cuts an emoji.
-// Where they must be preserved, they are encoded like ordinary code points (WTF-8). This package calls such a string
-// wide, and a lone surrogate a half.
+// JavaScript strings may contain lone surrogates, for example after slicing through an emoji. UTF-8 cannot encode them.
+// Where they must be preserved, this package uses WTF-8, which encodes a lone surrogate like an ordinary code point.
 
 const (
-	halfByte = 0xed // first byte of an encoded surrogate, and of some Hangul syllables
-	halfLen  = 3
+	surrogateByte = 0xed // first byte of an encoded surrogate, and of some Hangul syllables
+	surrogateLen  = 3
 )
 
-// writeHalf encodes a lone surrogate.
-func writeHalf(b *strings.Builder, c rune) {
-	b.Write([]byte{halfByte, 0x80 | byte(c>>6&0x3f), 0x80 | byte(c&0x3f)})
+// writeSurrogate encodes a lone surrogate.
+func writeSurrogate(b *strings.Builder, c rune) {
+	b.Write([]byte{surrogateByte, 0x80 | byte(c>>6&0x3f), 0x80 | byte(c&0x3f)})
 }
 
-// halfAt returns the lone surrogate at text[i], or 0.
-func halfAt(text string, i int) rune {
-	if i+halfLen > len(text) || text[i] != halfByte || text[i+1] < 0xa0 {
+// surrogateAt returns the lone surrogate at text[i], or 0.
+func surrogateAt(text string, i int) rune {
+	if i+surrogateLen > len(text) || text[i] != surrogateByte || text[i+1] < 0xa0 {
 		return 0
 	}
 	return 0xd000 | rune(text[i+1]&0x3f)<<6 | rune(text[i+2]&0x3f)
 }
 
-// hasHalf reports whether a WTF-8 string contains a lone surrogate.
-func hasHalf(text string) bool {
-	for i := strings.IndexByte(text, halfByte); i >= 0 && i < len(text); i++ {
-		if halfAt(text, i) != 0 {
+// hasSurrogate reports whether a WTF-8 string contains a lone surrogate.
+func hasSurrogate(text string) bool {
+	for i := strings.IndexByte(text, surrogateByte); i >= 0 && i < len(text); i++ {
+		if surrogateAt(text, i) != 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// wide encodes s as WTF-8.
-func wide(s goja.String) string {
+// toWTF8 encodes s as WTF-8.
+func toWTF8(s goja.String) string {
 	text := s.String()
 	if !strings.ContainsRune(text, utf8.RuneError) {
 		return text
 	}
 	var b strings.Builder
-	eachCharacter(s, func(c rune, half bool) {
-		if half {
-			writeHalf(&b, c)
+	eachCharacter(s, func(c rune, surrogate bool) {
+		if surrogate {
+			writeSurrogate(&b, c)
 		} else {
 			b.WriteRune(c)
 		}
@@ -58,8 +57,8 @@ func wide(s goja.String) string {
 	return b.String()
 }
 
-// eachCharacter calls f for each code point of s. half is true for a lone surrogate.
-func eachCharacter(s goja.String, f func(c rune, half bool)) {
+// eachCharacter calls f for each code point of s. surrogate is true for a lone surrogate.
+func eachCharacter(s goja.String, f func(c rune, surrogate bool)) {
 	for i := 0; i < s.Length(); i++ {
 		c := rune(s.CharAt(i))
 		if !utf16.IsSurrogate(c) {
@@ -77,15 +76,15 @@ func eachCharacter(s goja.String, f func(c rune, half bool)) {
 	}
 }
 
-func (vm *VM) fromWide(text string) goja.String {
-	if !hasHalf(text) {
+func (vm *VM) fromWTF8(text string) goja.String {
+	if !hasSurrogate(text) {
 		return vm.rt.ToValue(text).(goja.String)
 	}
 	units := make([]uint16, 0, len(text))
 	for i := 0; i < len(text); {
-		if c := halfAt(text, i); c != 0 {
+		if c := surrogateAt(text, i); c != 0 {
 			units = append(units, uint16(c))
-			i += halfLen
+			i += surrogateLen
 			continue
 		}
 		r, size := utf8.DecodeRuneInString(text[i:])
@@ -103,9 +102,9 @@ func jsonText(s goja.String) string {
 	}
 	const hex = "0123456789abcdef"
 	var b strings.Builder
-	escaped := false // after a backslash, where only ASCII is valid
-	eachCharacter(s, func(c rune, half bool) {
-		if half && !escaped {
+	escaped := false // whether the previous character was a backslash that starts an escape
+	eachCharacter(s, func(c rune, surrogate bool) {
+		if surrogate && !escaped {
 			b.Write([]byte{'\\', 'u', hex[c>>12], hex[c>>8&15], hex[c>>4&15], hex[c&15]})
 		} else {
 			b.WriteRune(c)
@@ -142,39 +141,40 @@ func (vm *VM) properties() properties {
 	}).(properties)
 }
 
-func (vm *VM) getWide(o *goja.Object, key string) goja.Value {
-	if hasHalf(key) {
-		return must(vm.properties().get(goja.Undefined(), o, vm.fromWide(key)))
+func (vm *VM) getWTF8(o *goja.Object, key string) goja.Value {
+	if hasSurrogate(key) {
+		return must(vm.properties().get(goja.Undefined(), o, vm.fromWTF8(key)))
 	}
 	return o.Get(key)
 }
 
-// defineWide defines a data property, like CreateDataProperty. Set would call inherited setters, notably __proto__.
-func (vm *VM) defineWide(o *goja.Object, key string, v goja.Value) {
-	if hasHalf(key) {
-		must(vm.properties().define(goja.Undefined(), o, vm.fromWide(key), v))
+// defineWTF8 defines a data property, like CreateDataProperty in ECMA-262. It avoids Object.Set, which would call
+// inherited setters such as __proto__.
+func (vm *VM) defineWTF8(o *goja.Object, key string, v goja.Value) {
+	if hasSurrogate(key) {
+		must(vm.properties().define(goja.Undefined(), o, vm.fromWTF8(key), v))
 		return
 	}
 	_ = o.DefineDataProperty(key, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE)
 }
 
-func (vm *VM) deleteWide(o *goja.Object, key string) {
-	if hasHalf(key) {
-		must(vm.properties().remove(goja.Undefined(), o, vm.fromWide(key)))
+func (vm *VM) deleteWTF8(o *goja.Object, key string) {
+	if hasSurrogate(key) {
+		must(vm.properties().remove(goja.Undefined(), o, vm.fromWTF8(key)))
 		return
 	}
 	_ = o.Delete(key)
 }
 
-// wideKeys returns Object.keys(o) as WTF-8.
-func (vm *VM) wideKeys(o *goja.Object) []string {
+// keysWTF8 returns Object.keys(o) as WTF-8.
+func (vm *VM) keysWTF8(o *goja.Object) []string {
 	keys := o.Keys()
 	for _, key := range keys {
 		if strings.ContainsRune(key, utf8.RuneError) {
 			list := must(vm.properties().keys(goja.Undefined(), o)).(*goja.Object)
 			keys = keys[:0]
 			for i := range list.Get("length").ToInteger() {
-				keys = append(keys, wide(vm.text(list.Get(vm.rt.ToValue(i).String()))))
+				keys = append(keys, toWTF8(vm.text(list.Get(vm.rt.ToValue(i).String()))))
 			}
 			return keys
 		}
