@@ -19,16 +19,16 @@ const sourceHeader = "X-DGate-Source"
 // sources are the valid values of sourceHeader.
 var sources = []string{"command", "file", "console"}
 
-// configured is the author recorded for static tokens, which have no name.
+// configured is the author name that the history records for a static token. Static tokens have no name of their own.
 const configured = "token"
 
 // visit holds the credentials that a [Site] found in a request.
 type visit struct {
 	// token is true if the request has a static token from the configuration.
 	token bool
-	// bearer is any other bearer token, or "".
+	// bearer is the request's bearer token if that is not a static token, and "" otherwise.
 	bearer string
-	// foreign is true if the token may belong to an earlier authentication handler.
+	// foreign is true if the bearer token may be meant for an authentication handler that runs before the site.
 	foreign bool
 }
 
@@ -45,8 +45,8 @@ func visitOf(r *http.Request) (v visit, site bool) {
 	return v, site
 }
 
-// identify determines the caller's rights. A stored token has its own role. Any other caller has full access: it was
-// already authenticated, or no authentication is required.
+// identify sets c.rights to the caller's permissions. A caller with a stored token gets the role of that token. Any
+// other caller gets full access, because either it has already been authenticated or no authentication is required.
 func (c *call) identify() error {
 	c.rights = rights{Author: author(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
 	v, _ := visitOf(c.r)
@@ -60,7 +60,8 @@ func (c *call) identify() error {
 		return err
 	}
 	token, err := storedToken(db, v.bearer)
-	if app, ok := c.app.(clusteredApp); ok && token != nil { // an incomplete state may have a token that was deleted later
+	if app, ok := c.app.(clusteredApp); ok && token != nil {
+		// A node that is still catching up may hold a token that the cluster has since deleted.
 		if err := app.AwaitResources(ctx); err != nil {
 			return resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)
 		}
@@ -80,9 +81,9 @@ func (c *call) identify() error {
 	return nil
 }
 
-// stay checks the caller's token again during a long-running request. It returns an error if the token has been changed
-// or deleted, or has expired.
-func (c *call) stay() error {
+// recheckToken checks the caller's token again during a long-running request. It returns an error if the token has been
+// changed or deleted, or has expired.
+func (c *call) recheckToken() error {
 	before := c.rights.token
 	if before == nil {
 		return nil
@@ -96,8 +97,8 @@ func (c *call) stay() error {
 	return nil
 }
 
-// storedToken returns the token with that text, or nil. The lookup is by hash, so its timing reveals nothing about
-// the text.
+// storedToken returns the stored token that matches a bearer token, or nil. It looks the token up by hash to prevent
+// timing attacks.
 func storedToken(db *state.DB, text string) (token *resource.Token, err error) {
 	hash := resource.HashKey(text)
 	err = db.View(func(r *state.Reader) error {

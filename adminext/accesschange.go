@@ -30,10 +30,13 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 	return c.app.Writer().Plan(c.r.Context(), changes...)
 }
 
-// judge rejects a change that the caller may not make. If the change leaves a resource as it is, the caller only needs
-// to be able to see that resource, because resource files also list their namespace and domains. In a dry run, a read
-// token is treated like a write token for the same namespaces.
-func (c *call) judge(asked *change.Change) error {
+// authorizeChange returns an error if the caller is not allowed to make a change.
+//
+// Resource files usually include their namespace and domains, which the caller may have no permission to modify. A
+// caller with the write role may therefore submit any resource that it can read, as long as the resource is unchanged.
+//
+// In a dry run, a read token counts as a write token for the same namespaces.
+func (c *call) authorizeChange(asked *change.Change) error {
 	may := c.rights
 	if c.review && needOf(asked.Target().Kind, true) != administrates {
 		may.Role = resource.RoleWrite
@@ -46,14 +49,16 @@ func (c *call) judge(asked *change.Change) error {
 	if err != nil {
 		return err
 	}
-	return may.outlast(asked.Object)
+	return may.checkTokenExpiry(asked.Object)
 }
 
-// keep reports whether a change is a no-op. If so, it makes the change conditional on the stored version.
+// keep reports whether a change would leave the stored resource unmodified. If so, it adds a version precondition to
+// the change, so that the change cannot overwrite a concurrent update.
 func (c *call) keep(asked *change.Change) bool {
 	obj := resource.Clone(asked.Object)
-	// A valid private key matches its certificate, so comparing the certificates is enough. Validation is skipped for a
-	// read token, which must not learn whether the key is valid.
+	// Leave the private key out of the comparison. A valid key matches its certificate, so comparing the certificates
+	// is enough. In a dry run by a read token the key is not validated, because that caller must not learn whether it
+	// is valid.
 	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.review || d.Validate() == nil) {
 		d.PrivateKey = resource.Redacted
 	}
@@ -73,7 +78,9 @@ func (c *call) keep(asked *change.Change) bool {
 	if data, err := resource.Encode(after); err != nil || !bytes.Equal(data, record.Data) {
 		return false
 	}
-	if !c.review { // Preview redacts the key itself, and reports it as not compared
+	// A dry run by a read token keeps the original object. Preview redacts the private key, and tells the caller that
+	// the key was not compared.
+	if !c.review {
 		asked.Object = obj
 	}
 	if asked.If.Mode != state.Absent && asked.If.Mode != state.AtVersion {
@@ -82,9 +89,9 @@ func (c *call) keep(asked *change.Change) bool {
 	return true
 }
 
-// outlast rejects a new or changed token that would expire after the caller's token. Otherwise a caller could extend
-// its own access.
-func (a *rights) outlast(obj resource.Object) error {
+// checkTokenExpiry rejects a new or changed token that would expire after the caller's token. Otherwise a caller could
+// extend its own access.
+func (a *rights) checkTokenExpiry(obj resource.Object) error {
 	made, ok := obj.(*resource.Token)
 	if !ok || a.token == nil || a.token.ExpiresAt.IsZero() {
 		return nil

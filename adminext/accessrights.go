@@ -11,7 +11,8 @@ import (
 // need is the permission that an endpoint requires. The zero value denies every request.
 type need uint8
 
-// The permissions. Endpoints that accept a namespace-limited token neither expose nor change other namespaces.
+// The permissions that endpoints can require. If an endpoint accepts a token that is limited to some namespaces, it
+// must not expose or change any other namespace.
 const (
 	_             need = iota
 	free               // no token
@@ -41,7 +42,8 @@ func needOf(kind string, change bool) need {
 	return writes
 }
 
-// needing returns a copy of m in which each endpoint requires at least the permission needed for the resource kind.
+// needing returns a copy of m for one resource kind. If the kind requires a higher permission than an endpoint does,
+// the endpoint's requirement is raised to match.
 func (m methods) needing(kind string) methods {
 	all := methods{}
 	for method, e := range m {
@@ -92,7 +94,8 @@ func (a *rights) meetFor(what string, n need) error {
 
 func (a *rights) names() string { return strings.Join(a.Namespaces, ", ") }
 
-// in returns an error if the caller may not access the namespace, whether or not the namespace exists.
+// in returns an error if the caller may not access the namespace. The result does not reveal whether the namespace
+// exists.
 func (a *rights) in(namespace string) error {
 	if a.within(namespace) {
 		return nil
@@ -100,7 +103,7 @@ func (a *rights) in(namespace string) error {
 	return forbidden("%s is limited to the namespace %s and cannot access %q", a.Author, strings.Join(a.Namespaces, " or "), namespace)
 }
 
-// see rejects a resource that the caller may not read, whether or not it exists.
+// see returns an error if the caller may not read a resource. The result does not reveal whether the resource exists.
 func (a *rights) see(key resource.Key) error { return a.reach(key, false) }
 
 func (a *rights) reach(key resource.Key, change bool) error {

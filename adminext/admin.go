@@ -35,11 +35,12 @@ func (a *Admin) Provision(ctx caddy.Context) error {
 	return nil
 }
 
-// Routes implements [caddy.AdminRouter]. It registers the whole subtree, so that unknown paths get this API's 404,
-// and the path without the slash, to avoid a redirect.
+// Routes implements [caddy.AdminRouter]. It registers everything under /dgate/, so that unknown paths get this API's
+// 404 response. It also registers /dgate, which would otherwise be redirected.
 func (a *Admin) Routes() []caddy.AdminRoute {
 	serve := caddy.AdminHandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		a.once.Do(func() { // the server is only reachable through a request
+		// Caddy exposes its admin http.Server only in the context of a request.
+		a.once.Do(func() {
 			a.closing = context.Background()
 			if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok {
 				a.closing = drain.Closing(a.closing, server)
@@ -55,8 +56,8 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 var ErrNoStore = refuse(http.StatusServiceUnavailable, resource.Internal,
 	"no dgate app is configured; put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}")
 
-// appLookup returns a function that finds the dgate app of the running config. The lookup is repeated for each request,
-// because after a failed reload the module's own context belongs to a config that never ran.
+// appLookup returns a function that finds the dgate app of the running config. The app must be looked up for each
+// request. After a failed reload, the context that this module was provisioned with belongs to a config that never ran.
 func appLookup(own caddy.Context) func() (App, error) {
 	return func() (App, error) {
 		switch active := caddy.ActiveContext(); {

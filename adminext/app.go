@@ -36,9 +36,10 @@ type App interface {
 	Health(namespace, service string) (ServiceHealth, error)
 	// DomainStatus describes a domain's certificates. It is called after State.
 	DomainStatus(ctx context.Context, domain resource.Key) (DomainStatus, error)
-	// Usage lists the quotas of a consumer, after clearing their counts if reset is true. It is called after State.
+	// Usage lists the quotas of a consumer. If reset is true, it first clears their counters. It is called after State.
 	Usage(consumer *resource.Consumer, reset bool) ([]Quota, error)
-	// TokenUsage lists the LLM tokens that a consumer has used, by model. reset works as in Usage.
+	// TokenUsage lists the LLM tokens that a consumer has used, by model. If reset is true, it first clears the
+	// counters.
 	TokenUsage(consumer *resource.Consumer, reset bool) []ModelUsage
 	// Explain describes how a request would be routed. It is called after State.
 	Explain(ctx context.Context, request explain.Request) (*explain.Answer, error)
@@ -100,12 +101,12 @@ type Status struct {
 	Joining string `json:"joining,omitempty"`
 	// Removed is true if the node was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
-	// Superseded is true if a process started later has the same identity.
+	// Superseded is true if a newer process is running with this node's identity.
 	Superseded bool `json:"superseded,omitempty"`
 	// Elsewhere is set if the cluster was recovered without this node and continues under another ID.
 	Elsewhere string `json:"elsewhere,omitempty"`
-	// Apart is why the node has no leader although peers are running: the secret, name or clock differs, or its
-	// address is unreachable. It is empty otherwise.
+	// Apart explains why the node has no leader even though its peers are running. Possible causes are a different
+	// cluster secret or name, clock skew, and an unreachable address. It is empty if there is no such problem.
 	Apart string `json:"apart,omitempty"`
 	// Diverged describes how the node's state differs from the leader's, if it does.
 	Diverged string `json:"diverged,omitempty"`
@@ -121,10 +122,11 @@ type Status struct {
 	Backup *BackupStatus `json:"backup,omitempty"`
 	// Members lists the cluster's nodes. It is set only in the cluster status.
 	Members []Member `json:"members"`
-	// Services are this node's problems with the secrets, the discovery and the upstreams of services.
+	// Services lists the problems that this node has with services, such as unusable secrets, failed discovery and
+	// unhealthy upstreams.
 	Services []string `json:"services,omitempty"`
-	// Candidates describe the rehearsals and canaries, and how recent canaries have ended. It is set only in the
-	// cluster status.
+	// Candidates summarizes the current rehearsals and canaries, and the outcomes of recent canaries. It is set only in
+	// the cluster status.
 	Candidates []string `json:"candidates,omitempty"`
 	// Next lists suggested actions, most important first. It is set only in the cluster status.
 	Next []string `json:"next"`

@@ -16,13 +16,13 @@ import (
 
 // BackupStatus describes the scheduled backups of a node.
 type BackupStatus struct {
-	// Dir is their directory on the node.
+	// Dir is the backup directory on the node.
 	Dir string `json:"dir"`
 	// File is the path of the newest verified backup, if there is one.
 	File string `json:"file,omitempty"`
-	// Time is when that backup began.
+	// Time is when the newest verified backup began.
 	Time time.Time `json:"time,omitzero"`
-	// Error says why the backup that is due has failed or must wait.
+	// Error explains why a scheduled backup has failed or is delayed.
 	Error string `json:"error,omitempty"`
 }
 
@@ -44,7 +44,7 @@ const maxBackup = 64 << 30
 // clusterBackup streams a backup. A failure midway aborts the connection; a truncated backup never passes verification.
 func clusterBackup(c *call) (*reply, error) {
 	c.audit("writing a backup")
-	to := &laterWriter{c: c}
+	to := &lazyHeaderWriter{c: c}
 	err := c.app.Operations().Backup(c.r.Context(), to)
 	switch {
 	case err != nil && to.began:
@@ -57,13 +57,13 @@ func clusterBackup(c *call) (*reply, error) {
 	return &reply{sent: true}, nil
 }
 
-// laterWriter delays the response header until the first write.
-type laterWriter struct {
+// lazyHeaderWriter delays the response header until the first write.
+type lazyHeaderWriter struct {
 	c     *call
 	began bool
 }
 
-func (w *laterWriter) begin() {
+func (w *lazyHeaderWriter) begin() {
 	if w.began {
 		return
 	}
@@ -78,7 +78,7 @@ func (w *laterWriter) begin() {
 }
 
 // Write implements [io.Writer].
-func (w *laterWriter) Write(data []byte) (int, error) {
+func (w *lazyHeaderWriter) Write(data []byte) (int, error) {
 	w.begin()
 	return w.c.w.Write(data)
 }
@@ -94,7 +94,7 @@ func clusterRestore(c *call) (*reply, error) {
 		forwarded := make(chan struct{})
 		go func() {
 			defer close(forwarded)
-			tee := &errorKeeper{r: io.TeeReader(body, w)}
+			tee := &stickyErrorReader{r: io.TeeReader(body, w)}
 			warnings, _ = c.restoreWarnings(tee) // the store reports a damaged backup
 			_, err := io.Copy(io.Discard, tee)
 			w.CloseWithError(err)
@@ -138,14 +138,14 @@ func (c *call) restoreWarnings(backup io.Reader) ([]string, error) {
 	return append(unreadable, revived...), cmp.Or(err, failed)
 }
 
-// errorKeeper is a reader with a sticky error: after one read fails, all later reads return the same error.
-type errorKeeper struct {
+// stickyErrorReader is a reader with a sticky error: after one read fails, all later reads return the same error.
+type stickyErrorReader struct {
 	r   io.Reader
 	err error
 }
 
 // Read implements [io.Reader].
-func (k *errorKeeper) Read(p []byte) (n int, err error) {
+func (k *stickyErrorReader) Read(p []byte) (n int, err error) {
 	if k.err == nil {
 		n, k.err = k.r.Read(p)
 	}
@@ -166,11 +166,12 @@ func previewRestore(c *call) (*reply, error) {
 	return dataReply(http.StatusOK, struct{}{}, warnings), nil
 }
 
-// readBackup passes the request body to read, with the size limit and the deadlines of a backup.
+// readBackup calls the given function with the request body. It enforces the size limit and the read deadlines for
+// backups.
 func (c *call) readBackup(read func(io.Reader) error) error {
 	deadline := http.NewResponseController(c.w)
 	body := http.MaxBytesReader(c.w, c.r.Body, maxBackup)
-	err := read(&patientReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
+	err := read(&deadlineReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
 	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour)) // see readUpTo for the reason
 	return err
 }

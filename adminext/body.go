@@ -15,7 +15,7 @@ import (
 // slow link, so the deadline is extended while bytes keep arriving.
 const (
 	uploadPause = 10 * time.Second // longest pause between two reads
-	uploadGrace = 30 * time.Second // extra time allowed on top of what uploadRate gives
+	uploadGrace = 30 * time.Second // added to the time that the upload would take at uploadRate
 	uploadRate  = 1 << 10          // minimum average rate, in bytes per second
 )
 
@@ -33,10 +33,10 @@ func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) 
 	}
 	deadline := http.NewResponseController(w)
 	body := http.MaxBytesReader(w, r.Body, limit)
-	data, err := io.ReadAll(&patientReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
-	// The upload's deadline must not cancel the change that follows. Set a distant deadline instead of clearing it,
-	// because a site with a read_body timeout would then apply that timeout again. An error means that the writer does
-	// not support deadlines, so there is none to extend.
+	data, err := io.ReadAll(&deadlineReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
+	// The body has been read, so move the read deadline far ahead. Otherwise it could cancel the request while the
+	// change is being applied. Clearing the deadline would not work, because a site would then reapply its read_body
+	// timeout. The call fails only if the writer does not support deadlines.
 	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour))
 	var over *http.MaxBytesError
 	switch {
@@ -56,15 +56,15 @@ var sourceLimits = map[string]string{
 	"module": fmt.Sprintf("; module source is limited to %d MiB", resource.MaxModuleSize>>20),
 }
 
-// patientReader extends the deadline before each read, as long as the upload makes progress.
-type patientReader struct {
+// deadlineReader extends the deadline before each read, as long as the upload makes progress.
+type deadlineReader struct {
 	from     io.Reader
 	deadline func(time.Time) error
 	start    time.Time
 	read     int64
 }
 
-func (p *patientReader) Read(b []byte) (int, error) {
+func (p *deadlineReader) Read(b []byte) (int, error) {
 	_ = p.deadline(p.next(time.Now()))
 	n, err := p.from.Read(b)
 	p.read += int64(n)
@@ -72,7 +72,7 @@ func (p *patientReader) Read(b []byte) (int, error) {
 }
 
 // next returns the deadline for a read that starts now.
-func (p *patientReader) next(now time.Time) time.Time {
+func (p *deadlineReader) next(now time.Time) time.Time {
 	pause := now.Add(uploadPause)
 	total := p.start.Add(uploadGrace + time.Duration(p.read)*time.Second/uploadRate)
 	if total.Before(pause) {

@@ -44,8 +44,9 @@ func (c *call) visibleCandidates() ([]*change.Candidate, error) {
 	return slices.DeleteFunc(all, func(one *change.Candidate) bool { return !c.rights.seesCandidate(one.Namespace) }), err
 }
 
-// selectCandidate returns the candidate that the query selects by id or namespace, or else the only visible one. With
-// preferRunning, finished candidates are ignored if one is running.
+// selectCandidate returns the candidate selected by the "id" or "namespace" query parameter. Without these parameters,
+// it returns the only candidate that the caller can see. If preferRunning is true, running candidates take precedence
+// over finished ones.
 func (c *call) selectCandidate(preferRunning bool) (*candidate.Record, error) {
 	all, err := c.visibleCandidates()
 	if err != nil {

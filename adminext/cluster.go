@@ -23,11 +23,11 @@ type Cluster interface {
 	Remove(ctx context.Context, id string, force bool) error
 	// Leave removes this node from the cluster.
 	Leave(ctx context.Context) error
-	// Transfer transfers leadership to a member, or to any up-to-date one if to is empty.
+	// Transfer makes the given member the leader. If no member is given, it picks one that is up to date.
 	Transfer(ctx context.Context, to string) error
-	// Recover turns this node into a new single-node cluster. It fails if last is not 0 and the node's log ends
-	// before that index.
-	Recover(ctx context.Context, last uint64) error
+	// Recover turns this node into a new single-node cluster. If lastIndex is not 0, Recover fails unless the node's
+	// log reaches that index.
+	Recover(ctx context.Context, lastIndex uint64) error
 	// Backup writes everything that users have stored.
 	Backup(ctx context.Context, w io.Writer) error
 	// Restore replaces everything that users have stored, on all nodes.
@@ -39,13 +39,13 @@ type Cluster interface {
 // maxRequest bounds the bodies of requests about the cluster.
 const maxRequest = 64 << 10
 
-// readRequest decodes a JSON body into to. An empty body leaves it unchanged.
-func (c *call) readRequest(to any) error {
+// readRequest decodes the JSON request body into dst. If the body is empty, dst is not modified.
+func (c *call) readRequest(dst any) error {
 	data, err := readUpTo(maxRequest, "", c.w, c.r)
 	if err != nil || len(data) == 0 {
 		return err
 	}
-	if err := resource.StrictJSON(data, to); err != nil {
+	if err := resource.StrictJSON(data, dst); err != nil {
 		return resource.Errorf(resource.BadRequest, "invalid body: %s", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil

@@ -105,8 +105,9 @@ func (p preconditions) read(version uint64) (unchanged bool, err error) {
 	return p.noneMatch.given && p.noneMatch.has(version), nil
 }
 
-// write converts the preconditions to a Condition, which the store checks when it applies the change. If a Condition
-// cannot express them, write evaluates them against the current version and requires that version to stay unchanged.
+// write converts the preconditions of a write request to a [state.Condition], which the store checks when it applies
+// the change. Some preconditions, such as a list of ETags, have no equivalent Condition. They are checked here against
+// the current version, and the returned Condition requires that version.
 func (p preconditions) write(current func() (uint64, error)) (state.Condition, error) {
 	failed := resource.Errorf(resource.PreconditionFailed, "the resource is not at a version that the request allows")
 	switch {

@@ -25,13 +25,14 @@ var v1Document = methods{
 	http.MethodDelete: {run: deleteDocumentV1, need: writes},
 }
 
-// documents is the listing that accompanies the item endpoints: /document/<namespace>/<collection>. Unlike the v1
-// listing, it also serves private collections.
+// documents holds the endpoint that lists a collection at /document/<namespace>/<collection>. Unlike the v1 listing, it
+// also serves private collections.
 var documents = methods{
 	http.MethodGet: {run: listDocuments, need: reads},
 }
 
-// documentsBody is the original DGate's document listing, plus data and status_code, which its CLI expects.
+// documentsBody is a document listing in the original DGate's format. It adds the "data" and "status_code" fields,
+// which the original CLI expects.
 type documentsBody struct {
 	Collection string            `json:"collection"`
 	Count      int               `json:"count"`

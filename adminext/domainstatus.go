@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// DomainStatus is what this node knows of the certificates of a domain.
+// DomainStatus describes the certificates of a domain, as seen by this node.
 type DomainStatus struct {
-	// TLS is the field tls of the domain: auto, each or off.
+	// TLS is the domain's "tls" setting: "auto", "each" or "off".
 	TLS string `json:"tls"`
 	// Certificate is the domain's own certificate, or null.
 	Certificate *CertificateStatus `json:"certificate"`
-	// Names lists the domain's names, and names under its wildcards that have a known certificate.
+	// Names lists the domain's exact names. It also lists the names that match one of its wildcards and have a known
+	// certificate.
 	Names []NameStatus `json:"names"`
-	// More is how many names there are beyond those in Names.
+	// More is the number of names that were omitted from Names.
 	More int `json:"more,omitempty"`
 	// Warnings lists problems that need attention.
 	Warnings []string `json:"warnings"`
@@ -32,22 +33,23 @@ type CertificateStatus struct {
 	NotAfter  time.Time `json:"notAfter"`
 }
 
-// NameStatus is what this node knows of the certificate of one name.
+// NameStatus describes the certificate for one host name, as seen by this node.
 type NameStatus struct {
 	// Name is the host name.
 	Name string `json:"name"`
-	// Source says where its certificate comes from: own (a domain), issued, or none.
+	// Source is "own" for a domain's custom certificate, "issued" for a certificate from an issuer, or "none".
 	Source string `json:"source"`
-	// Domain has the certificate, if its source is own.
+	// Domain identifies the domain that provides the certificate. It is set only if Source is "own".
 	Domain string `json:"domain,omitempty"`
-	// Issuer, Serial, NotBefore and NotAfter are those of the certificate.
+	// Issuer, Serial, NotBefore and NotAfter are copied from the certificate.
 	Issuer    string     `json:"issuer,omitempty"`
 	Serial    string     `json:"serial,omitempty"`
 	NotBefore *time.Time `json:"notBefore,omitempty"`
 	NotAfter  *time.Time `json:"notAfter,omitempty"`
 	// Storage is the directory of an issued certificate in Caddy's storage.
 	Storage string `json:"storage,omitempty"`
-	// Reason is why no certificate is obtained: another domain takes precedence, or this one does not allow it.
+	// Reason explains why no certificate is obtained for the name. Either another domain takes precedence, or this
+	// domain does not allow issuance.
 	Reason string `json:"reason,omitempty"`
 	// Error is the issuer's message for the last failed attempt to obtain a certificate. ErrorType is its ACME
 	// problem type, and ErrorTime its time.

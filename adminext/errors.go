@@ -29,7 +29,8 @@ var statuses = map[resource.Code]int{
 // retryAfter is the Retry-After value for retryable errors, in seconds.
 const retryAfter = "1"
 
-// statusError overrides the HTTP status of an error's code. Its message is shown to clients even for internal errors.
+// statusError is an error with an explicit HTTP status, which overrides the default status for its code. Its message is
+// shown to clients even if the error is internal.
 type statusError struct {
 	status int
 	err    error

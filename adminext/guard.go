@@ -32,8 +32,8 @@ func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
 	return slices.ContainsFunc(lists, authenticates)
 }
 
-// authenticates reports whether any route has an authenticator. It stops after the route being provisioned, which it
-// recognizes by handlers that are still raw JSON.
+// authenticates reports whether any route has an authenticator. It ignores the routes after the one that is being
+// provisioned. That route is the first whose handlers are still raw JSON.
 func authenticates(routes caddyhttp.RouteList) bool {
 	for _, route := range routes {
 		if slices.ContainsFunc(route.Handlers, authenticator) || slices.ContainsFunc(route.HandlersRaw, rawAuthenticator) {

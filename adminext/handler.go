@@ -71,8 +71,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // shownIndex returns the value of the X-DGate-Index header. This is normally the history index, which differs from the
-// Raft log index after a restore. While the cluster may have nodes of an earlier release, it is the log index, because
-// those nodes can wait only for that.
+// Raft log index after a restore. Nodes of earlier releases can only wait for a log index, so the log index is used
+// until all nodes are upgraded.
 func (c *call) shownIndex() uint64 {
 	index := cmp.Or(c.written, c.index)
 	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedLevel() < state.LevelRollouts {
@@ -124,7 +124,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	if err := cmp.Or(notFound, c.admit(e)); err != nil {
 		return nil, err
 	}
-	c.r = c.r.WithContext(change.Guarded(state.WithOrigin(c.r.Context(), c.origin()), c.judge))
+	c.r = c.r.WithContext(change.Guarded(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
 	if err := c.readStrict(); err != nil {
 		return nil, err
 	}
@@ -162,7 +162,8 @@ func (c *call) open() error {
 	c.index = c.db.Applied()
 	query := c.r.URL.Query()
 	mode := query.Get("consistency")
-	if mode == "" && c.strict { // a lagging follower could miss a warning
+	// Strict mode defaults to strong consistency, because a follower with stale data could miss a warning.
+	if mode == "" && c.strict {
 		mode = "strong"
 	}
 	switch mode {
@@ -197,18 +198,18 @@ type endpoint struct {
 	run func(*call) (*reply, error)
 	// need is the permission that the caller must have.
 	need need
-	// dryRun, if set, replaces need for requests with dryRun=true.
+	// dryRun is the permission required for requests with dryRun=true. If it is zero, the need field applies.
 	dryRun need
 	// alive is true if the endpoint works without opening the store.
 	alive bool
-	// everything is set if the endpoint exposes or replaces all secrets, and describes it in messages, as in "a
-	// backup". [call.trusted] restricts such endpoints.
+	// everything is set on endpoints that expose or replace all secrets, which [call.trusted] restricts. The value
+	// names the operation in error messages, for example "a backup".
 	everything string
 }
 
-// revealing returns the endpoints for an operation that exposes all secrets. Remote clients must use POST, because
-// permission to GET should not grant access to secrets. GET is allowed only from the node's own machine.
-func revealing(run func(*call) (*reply, error), what string) methods {
+// secretEndpoints returns the endpoints for an operation that exposes all secrets. Remote clients must use POST,
+// because permission to GET should not grant access to secrets. GET is allowed only from the node's own machine.
+func secretEndpoints(run func(*call) (*reply, error), what string) methods {
 	e := endpoint{run: run, need: administrates, everything: what}
 	return methods{http.MethodGet: e, http.MethodPost: e}
 }
@@ -246,7 +247,8 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	switch {
 	case has(segments, "schema", "resources"):
 		return methods{http.MethodGet: {run: resourceSchema, alive: true, need: reads}}, nil
-	case has(segments, "schema", "openapi"): // in nodePaths, this would be an initialization cycle
+	case has(segments, "schema", "openapi"):
+		// Listing this path in nodePaths would cause an initialization cycle.
 		return methods{http.MethodGet: {run: openAPI, alive: true, need: reads}}, nil
 	case memberPath(segments):
 		c.key = segments[2:]

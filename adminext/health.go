@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// ServiceHealth is what this node knows of the upstreams of a service.
+// ServiceHealth describes the health of a service's upstreams, as seen by this node.
 type ServiceHealth struct {
-	// Checks are the kinds of health checks that the service has: active, passive, both or none.
+	// Checks lists the kinds of health checks that the service uses. The kinds are "active" and "passive".
 	Checks []string `json:"checks"`
 	// Upstreams are in the order of the service's URLs.
 	Upstreams []UpstreamHealth `json:"upstreams"`
-	// Problems are those that any node of the cluster has with the service.
+	// Problems lists the service's problems on all nodes of the cluster.
 	Problems []HealthProblem `json:"problems,omitempty"`
 	// Missing names the nodes that did not respond.
 	Missing []string `json:"missing,omitempty"`
@@ -22,7 +22,7 @@ type ServiceHealth struct {
 type HealthProblem struct {
 	// Node is the name of the node.
 	Node string `json:"node"`
-	// Address is that of the upstream, if the problem is about one.
+	// Address is the address of the affected upstream, if any.
 	Address string `json:"address,omitempty"`
 	// Since is when the upstream stopped being healthy.
 	Since time.Time `json:"since,omitzero"`
@@ -36,17 +36,18 @@ type ClusterHealthReporter interface {
 	ClusterHealth(ctx context.Context, namespace, service string) (ServiceHealth, error)
 }
 
-// UpstreamHealth is what this node knows of one upstream.
+// UpstreamHealth describes the health of one upstream, as seen by this node.
 type UpstreamHealth struct {
-	// URL is that of the service.
+	// URL is the service URL that the upstream belongs to.
 	URL string `json:"url"`
 	// Address is the dial address, host:port.
 	Address string `json:"address"`
 	// Healthy is false while the upstream is skipped, or fails the service's health checks.
 	Healthy bool `json:"healthy"`
-	// Requests counts those in flight.
+	// Requests is the number of requests in flight.
 	Requests int `json:"requests"`
-	// Fails counts the failures since the last success, or those that passive checks remember if they are more.
+	// Fails is the larger of two counts: the failures since the last success, and the recent failures recorded by
+	// passive health checks.
 	Fails int `json:"fails"`
 }
 

@@ -210,7 +210,7 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 		return nil, err
 	}
 	if len(changes) == 0 {
-		// Index stays 0, since any other value could identify an unrelated change.
+		// Nothing was committed, so leave Index at 0. A client could mistake any other index for its own change.
 		body := adminapi.Applied{Results: []adminapi.Effect{}}
 		return dataReply(http.StatusOK, body, append(undo.Warnings, "there is nothing to undo: everything is as it was before")), nil
 	}
@@ -245,8 +245,8 @@ func (c *call) seenTransaction(t *state.Transaction) *state.Transaction {
 	return &seen
 }
 
-// wholeTransaction rejects a transaction that has changes the caller may not see. If none is visible, it is reported
-// as not found.
+// wholeTransaction returns an error unless the caller may see every change in a transaction. If the caller may see none
+// of them, the error says that the transaction was not found.
 func (c *call) wholeTransaction(index uint64) error {
 	return c.db.View(func(r *state.Reader) error {
 		t, err := r.Transaction(index)

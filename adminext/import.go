@@ -30,7 +30,8 @@ type upload struct {
 	Name      string `json:"name"`
 	Content   []byte `json:"content"`
 	Namespace string `json:"namespace"`
-	// Upstream replaces the server of an OpenAPI document. Security enforces its security schemes.
+	// Upstream overrides the server URL of an OpenAPI document. If Security is true, the document's security schemes
+	// are enforced.
 	Upstream string `json:"upstream"`
 	Security bool   `json:"security"`
 
@@ -137,7 +138,9 @@ func (u upload) convert() (found converted, err error) {
 		return found, resource.Errorf(resource.BadRequest, "%s has no resources", u.Name)
 	case len(found.objects) > state.MaxOps:
 		return found, resource.Errorf(resource.TooLarge, "%s has more than %d resources%s", u.Name, state.MaxOps, uploadHint)
-	case found.format != "resources": // the owner omits the file name, because uploads with the same name may be unrelated
+	case found.format != "resources":
+		// Mark the resources as imported. Their source is recorded as "upload" rather than the file name, because two
+		// uploads with the same name may be unrelated.
 		owner := reimport.New(found.format, "upload", nil, found.objects)
 		for _, obj := range found.objects {
 			owner.Mark(obj)

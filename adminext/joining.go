@@ -13,8 +13,8 @@ type clusteredApp interface {
 	AwaitResources(ctx context.Context) error
 }
 
-// requireData rejects reads on a node that has never had its cluster's data. An empty list, export or backup would
-// look like a valid one.
+// requireData rejects reads on a node that has not yet received its cluster's data. Such a node would return an empty
+// list, export or backup, which the client could mistake for a valid result.
 func (c *call) requireData(e endpoint) error {
 	app, ok := c.app.(clusteredApp)
 	if !ok || !c.readsData(e) {
@@ -26,8 +26,8 @@ func (c *call) requireData(e endpoint) error {
 	return nil
 }
 
-// readsData reports whether the endpoint responds from this node's copy of the data. It is false for writes, which need
-// a leader anyway, and for node status endpoints, which must work while the node joins.
+// readsData reports whether the endpoint responds from this node's copy of the data. It is false for writes, because
+// they go through the leader. It is also false for the status endpoints, which must work while the node is joining.
 func (c *call) readsData(e endpoint) bool {
 	segments, _ := splitPath(c.r.URL)
 	if len(segments) == 0 {

@@ -67,8 +67,8 @@ var nodePaths = []struct {
 	{[]string{"cluster", "remove"}, methods{http.MethodPost: {run: clusterRemove, need: administrates}}},
 	{[]string{"cluster", "transfer"}, methods{http.MethodPost: {run: clusterTransfer, need: administrates}}},
 	{[]string{"cluster", "recover"}, methods{http.MethodPost: {run: clusterRecover, need: administrates}}},
-	{[]string{"cluster", "token"}, revealing(clusterToken, "the join token")},
-	{[]string{"cluster", "backup"}, revealing(clusterBackup, "a backup")},
+	{[]string{"cluster", "token"}, secretEndpoints(clusterToken, "the join token")},
+	{[]string{"cluster", "backup"}, secretEndpoints(clusterBackup, "a backup")},
 	{[]string{"cluster", "restore"}, methods{http.MethodPost: {run: clusterRestore, need: administrates, everything: "a restore"}}},
 	{[]string{"cluster", "restore", "preview"}, methods{http.MethodPost: {run: previewRestore, need: administrates, everything: "a restore"}}},
 }
@@ -146,7 +146,8 @@ func readyz(c *call) (*reply, error) {
 	rep := jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()})
 	if err != nil {
 		rep = c.notReady(err)
-	} else if len(status.SelfCheck) > 0 { // no peer is healthier, so stay ready to accept the write that repairs the fault
+	} else if len(status.SelfCheck) > 0 {
+		// The node has faults, but no peer is healthier. Stay ready, because repairing a fault may require a write.
 		rep = jsonReply(http.StatusOK, health{Status: adminapi.Degraded, Error: adminapi.SelfCheckFailed(status.SelfCheck.Checks()), Version: c.app.Version()})
 	}
 	rep.header.Set("X-Raft-State", title(status.Role))
@@ -163,7 +164,8 @@ func (e StorageError) Error() string { return string(e) }
 // noLeader is the status of a node that knows no leader, as worded by the original DGate.
 const noLeader = "no leader"
 
-// notReady returns a 503 with the original DGate's status text, plus the reason unless it is an internal error.
+// notReady returns a 503 response with the original DGate's status text. The response includes the reason, unless err
+// is an internal error.
 func (c *call) notReady(err error) *reply {
 	body := health{Status: statusNotReady}
 	failed, storage := errors.AsType[StorageError](err)

@@ -17,7 +17,7 @@ type object = map[string]any
 // operation describes an endpoint.
 type operation struct {
 	id, summary string
-	parameters  string // query parameters and capitalized headers, separated by spaces
+	parameters  string // space-separated names; capitalized ones are headers, the rest are query parameters
 	request     object // a Request Body Object, or nil
 	responses   responses
 }
@@ -48,7 +48,8 @@ func openAPI(c *call) (*reply, error) {
 	}
 	for name, e := range endpoints() {
 		method, path, _ := strings.Cut(name, " /"+prefix)
-		if list, ok := strings.CutSuffix(path, "/{namespace}"); ok { // a single segment is the last key field, see keyV1
+		// If only one segment follows the kind, it holds the last field of the key, not the namespace. See keyV1.
+		if list, ok := strings.CutSuffix(path, "/{namespace}"); ok {
 			fields := resource.MustKind(strings.TrimPrefix(list, "/api/v1/")).KeyFields()
 			path = list + "/{" + fields[len(fields)-1] + "}"
 		}
@@ -66,7 +67,7 @@ func openAPI(c *call) (*reply, error) {
 		"openapi":  "3.1.0",
 		"info":     object{"title": "DGate admin API", "version": c.app.Version()},
 		"paths":    paths,
-		"security": []object{{"token": []string{}}, {"basic": []string{}}, {}}, // Caddy's admin endpoint needs none
+		"security": []object{{"token": []string{}}, {"basic": []string{}}, {}}, // Caddy's admin endpoint needs no credentials
 		"components": object{
 			"schemas":         d.Named,
 			"responses":       object{"Error": object{"description": "Error", "content": inJSON(d.Output(errorBody{}))}},

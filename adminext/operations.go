@@ -50,7 +50,7 @@ func (d describer) batch() object {
 	return schemas.Object(object{"operations": schemas.Array(object{"oneOf": each})}, "operations")
 }
 
-// nodeOperations describes the endpoints that [describer.addKind] does not, by method and path.
+// nodeOperations describes the endpoints that are not specific to a resource kind. The map is keyed by method and path.
 func (d describer) nodeOperations() map[string]operation {
 	const canary, period = "canary step minRequests maxErrors max4xx strict", "namespace since until "
 	batch, applied := requiredBody(d.Define("Batch", d.batch)), d.ok(adminapi.Applied{})
@@ -157,7 +157,7 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	all["DELETE "+base] = operation{"delete" + name + "ByBody", "Delete" + a + original, write, object{"required": true, "content": key}, deleted}
 	all["GET "+short] = operation{"get" + name + "ByQuery", "Get" + a + original, scope + read, nil, responses{200: one, 304: nil}}
 	all["DELETE "+short] = operation{"delete" + name + "ByQuery", "Delete" + a + original, scope + write, nil, deleted}
-	// For a global kind, full equals short.
+	// For a global kind, the full and short paths are the same, so these entries replace the two above.
 	all["GET "+full] = operation{"get" + name, "Get" + a, read, nil, responses{200: one, 304: nil}}
 	all["PUT "+full] = operation{"put" + name, "Create or replace" + a, write, body, responses{200: one, 201: one}}
 	all["DELETE "+full] = operation{"delete" + name, "Delete" + a, write, nil, responses{204: nil}}

@@ -50,7 +50,7 @@ func (c *call) page(of resource.Key) (p page, err error) {
 	return p, err
 }
 
-// eachDocument calls take for each document in page p. The key identifies the collection.
+// eachDocument calls the given function for each document in page p of a collection.
 func (c *call) eachDocument(of resource.Key, p page, take func(state.Record) error) error {
 	if err := c.rights.see(of); err != nil {
 		return err

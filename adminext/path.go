@@ -9,9 +9,9 @@ import (
 // prefix is the first segment of every path.
 const prefix = "dgate"
 
-// splitPath returns the path segments after the prefix, each decoded once. An encoded slash or dot stays within its
-// segment, so it can only name a nonexistent resource. ok is false if the path is outside the prefix or has an empty
-// segment, as after a trailing slash.
+// splitPath returns the URL-decoded path segments after /dgate. The path is split before it is decoded, so an encoded
+// slash or dot cannot lead to a different endpoint. ok is false if the path is outside /dgate or has an empty segment,
+// such as the one after a trailing slash.
 func splitPath(u *url.URL) (segments []string, ok bool) {
 	raw := strings.Split(u.EscapedPath(), "/")
 	if len(raw) < 2 || raw[0] != "" || raw[1] != prefix {

@@ -5,13 +5,13 @@ import (
 	"net/http"
 )
 
-// quirk is how the v1 endpoints of one kind deviate from those of the others.
+// quirk describes how the v1 endpoints of one resource kind differ from the default behavior.
 type quirk struct {
 	// deleted is the status of a successful DELETE.
 	deleted int
-	// byPath allows a DELETE to name the resource in the path instead of the body. Not every kind allows it: Caddy
-	// redirects /service//x to /service/x, and a client that left the namespace empty by mistake must not delete x
-	// from the default namespace.
+	// byPath allows a DELETE to name the resource in the path instead of the body. This is not safe for every kind,
+	// because Caddy redirects /service//x to /service/x. A client that left the namespace empty by mistake would then
+	// delete x from the default namespace.
 	byPath bool
 	// absent is the status of a DELETE of a missing resource.
 	absent int

@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// namespace applies the default namespace if given is empty, and fails if there is no default.
+// namespace returns its argument, or the default namespace if the argument is empty. It fails if a default is needed
+// and there is none.
 func (c *call) namespace(given string) (string, error) {
 	given = cmp.Or(given, c.app.DefaultNamespace())
 	if given == "" {

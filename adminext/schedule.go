@@ -10,18 +10,18 @@ import (
 
 // Schedule is a module that runs at certain times.
 type Schedule struct {
-	// Namespace and Module name it.
+	// Namespace and Module identify the scheduled module.
 	Namespace string `json:"namespace"`
 	Module    string `json:"module"`
 	// Schedule is the module's schedule expression.
 	Schedule string `json:"schedule"`
 	// Next is when it runs next.
 	Next time.Time `json:"next"`
-	// Last is the due time of the latest run that a node claimed, if any.
+	// Last is the scheduled time of the most recent run on any node, or nil if there was none.
 	Last *time.Time `json:"last,omitempty"`
-	// Node is the ID of that node.
+	// Node is the ID of the node that claimed the most recent run.
 	Node string `json:"node,omitempty"`
-	// Failed is true if that run failed. The cause is in the node's log.
+	// Failed is true if the most recent run failed. The cause is in the log of the node that ran it.
 	Failed bool `json:"failed,omitempty"`
 }
 

@@ -18,9 +18,11 @@ const (
 	tailGrace = 200 * time.Millisecond
 )
 
-// serveUntil serves a request, and limits how long it may continue after closing is done, which means that the server
-// has stopped accepting connections. Most requests survive a reload. A tail stream on a site does not: its client is
-// told to reconnect, so that the new configuration authenticates it.
+// serveUntil serves a request, and limits how long the request may delay a shutdown. The closing context is canceled
+// when the server stops accepting connections.
+//
+// A reload does not interrupt requests, except for tail streams on a site. Their clients are told to reconnect, so that
+// the new configuration authenticates them.
 func (h *Handler) serveUntil(closing context.Context, site bool, w http.ResponseWriter, r *http.Request) {
 	grace, due := exitGrace, caddy.Exiting
 	segments, _ := splitPath(r.URL)

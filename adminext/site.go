@@ -121,7 +121,7 @@ func (s *Site) admit(r *http.Request) (visit, error) {
 		return visit{}, refuse(http.StatusForbidden, resource.Unauthorized, "browsers may only use localhost or an IP address here: dgate_admin has no token")
 	case isFree(r):
 		return visit{}, nil
-	case s.knows(token):
+	case s.isStaticToken(token):
 		return visit{token: true}, nil
 	case token != "" || !s.closed():
 		return visit{bearer: token, foreign: s.foreign}, nil
@@ -132,8 +132,8 @@ func (s *Site) admit(r *http.Request) (visit, error) {
 	return visit{}, resource.Errorf(resource.Unauthorized, "a bearer token is needed: Authorization: Bearer <token>")
 }
 
-// fromBrowser reports whether a request has headers that browsers set. All browsers send them on writes, and on reads
-// over TLS.
+// fromBrowser reports whether a request has an Origin or Sec-Fetch-Site header. Browsers send at least one of these
+// with every write, and with every read over TLS.
 func fromBrowser(r *http.Request) bool {
 	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != ""
 }
@@ -155,8 +155,8 @@ func bearer(r *http.Request) string {
 	return text.Word(token)
 }
 
-// knows reports, in constant time, whether token is one of the static tokens.
-func (s *Site) knows(token string) bool {
+// isStaticToken reports, in constant time, whether token is one of the static tokens.
+func (s *Site) isStaticToken(token string) bool {
 	given, found := sha256.Sum256([]byte(token)), 0
 	for _, sum := range s.sums {
 		found |= subtle.ConstantTimeCompare(sum[:], given[:])

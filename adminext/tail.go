@@ -50,7 +50,7 @@ func watch(c *call) (*reply, error) {
 	flush, lines := http.NewResponseController(c.w).Flush, json.NewEncoder(c.w)
 	// The stream ends when the client disconnects or its token becomes invalid. Neither needs a further response.
 	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, earlier, func(b tail.Batch) error {
-		if err := c.stay(); err != nil {
+		if err := c.recheckToken(); err != nil {
 			return err
 		}
 		if err := lines.Encode(b); err != nil {

@@ -8,8 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// trusted guards endpoints that expose or replace all stored data. A remote request must be a POST, because a client
-// limited to GET is not meant to read secrets.
+// trusted returns an error unless the request may use an endpoint that exposes or replaces all stored data. The request
+// must be authenticated or local. A remote request must also be a POST, because a client that is limited to GET is not
+// meant to read secrets.
 func (c *call) trusted(what string) error {
 	switch {
 	case c.rights.token == nil && !mayHaveSecrets(c.r):

@@ -46,7 +46,8 @@ func (c *call) reportUnknown(warnings []string) error {
 	return nil
 }
 
-// checkUnknown reports the fields of a body that json.Unmarshal ignored when it filled a struct.
+// checkUnknown warns about the JSON fields in data that the given struct does not have. In strict mode, they are an
+// error.
 func (c *call) checkUnknown(data []byte, filled any) ([]string, error) {
 	warnings := unknownFields(data, reflect.TypeOf(filled))
 	return warnings, c.reportUnknown(warnings)

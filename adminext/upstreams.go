@@ -23,9 +23,11 @@ type upstreamStatus struct {
 	Fails    int    `json:"fails"`
 }
 
-// upstreamsRoutes returns a route that adds the upstreams of DGate services to Caddy's /reverse_proxy/upstreams. Its
-// pattern includes a method, so it takes precedence over Caddy's route. Services do not share Caddy's counters, because
-// a service and a reverse_proxy could then mark each other's upstreams as unhealthy.
+// upstreamsRoutes returns a route that adds the upstreams of DGate services to Caddy's /reverse_proxy/upstreams. The
+// route's pattern includes a method, so it takes precedence over Caddy's own route.
+//
+// Caddy does not list these upstreams because services keep separate counters. With shared counters, a service and a
+// reverse_proxy could mark each other's upstreams as unhealthy.
 func upstreamsRoutes() []caddy.AdminRoute {
 	info, err := caddy.GetModule("admin.api.reverse_proxy")
 	if err != nil {

@@ -261,7 +261,8 @@ func (a *App) Start() error {
 	if !a.stores && !open {
 		return nil
 	}
-	if err := a.node.Start(a.ctx); err != nil { // no timeout here: the store has its own, long enough to rebuild its state
+	// Set no timeout here. The store has its own timeout, which is long enough to rebuild its state.
+	if err := a.node.Start(a.ctx); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
@@ -270,7 +271,8 @@ func (a *App) Start() error {
 		a.node.Unlock(ctx) // decrypt secrets with this configuration's keys
 	}
 	a.saveBundles()
-	return a.store(a.ctx) // no overall timeout, because compiling may take long; each wait for the store has its own
+	// Set no overall timeout, because compiling modules can be slow. Each store operation has its own timeout.
+	return a.store(a.ctx)
 }
 
 // Stop implements [caddy.App]. Requests may still be running, so nothing that they use is torn down here.

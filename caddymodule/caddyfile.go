@@ -30,8 +30,8 @@ func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	return httpcaddyfile.App{Name: "dgate", Value: caddyconfig.JSON(a, nil)}, nil
 }
 
-// addsUp lists the options that may be repeated in a block.
-var addsUp = []string{"allowed_domains", "resources", "global_headers", "tags", "env", "resolvers", "directives"}
+// repeatableOptions lists the options that may be repeated in a block.
+var repeatableOptions = []string{"allowed_domains", "resources", "global_headers", "tags", "env", "resolvers", "directives"}
 
 // UnmarshalCaddyfile sets up the app from Caddyfile tokens. Syntax:
 //
@@ -81,7 +81,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		var err error
 		option := d.Val()
-		if !slices.Contains(addsUp, option) {
+		if !slices.Contains(repeatableOptions, option) {
 			if err := once.Check(d); err != nil {
 				return err
 			}
@@ -143,7 +143,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// list calls take for each of one or more arguments, which may be separated by commas.
+// list parses one or more arguments, which may be separated by commas, and calls the given function for each.
 func list(d *caddyfile.Dispenser, take func(string)) error {
 	args, err := handlers.List(d)
 	for _, arg := range args {

@@ -34,7 +34,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	found, err := o.Node.Members(ctx)
 	asking.Wait()
 	checks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks()}
-	// The status reports a missing leader once, not for each member.
+	// If there is no leader, the status reports that once instead of repeating it for each member.
 	leaderless := !slices.ContainsFunc(found, func(m raftstorage.Member) bool { return m.Leader })
 	if err != nil {
 		return []adminext.Member{o.self(err.Error())}, nil
@@ -96,7 +96,7 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 	if err := o.Node.Restore(ctx, r); err != nil {
 		return err
 	}
-	// The status in the response reports compile errors.
+	// Ignore compile errors here, because the status in the response reports them.
 	if err := o.app.node.Gateway.Live(ctx, db.Changelog().LatestIndex); err != nil && ctx.Err() != nil {
 		return &resource.Error{Code: resource.IndexTimeout, Message: "the backup is restored, but not active on this node yet", Err: err}
 	}

@@ -49,7 +49,8 @@ func (a *App) Ready(ctx context.Context) error {
 	return nil
 }
 
-// ReadyForTraffic implements [adminext.TrafficReporter]. A node that will never get another change is not ready.
+// ReadyForTraffic implements [adminext.TrafficReporter]. A node that was removed or superseded is not ready, because it
+// no longer receives changes.
 func (a *App) ReadyForTraffic(ctx context.Context) error {
 	if !a.stores && !a.node.Open() {
 		return nil // the configuration has only scripts, which open the store on demand
@@ -80,8 +81,8 @@ func (a *App) Started(ctx context.Context) error {
 	if err := cmp.Or(a.node.Rejoined(), a.node.CheckCompiled(ctx)); err != nil {
 		return err
 	}
-	// A follower always has a peer, its leader. If no peer could be compared, fail rather than assume that the faults
-	// are shared.
+	// Fail if a peer has fewer faults than this node. Also fail if this node is a follower and no peer could be
+	// compared. A follower has at least one peer, its leader, and that peer may be healthy.
 	if c := a.node.Compare(); c.Own || c.Unknown && a.node.Store.Follows() {
 		return selfCheckError(c.Faults)
 	}

@@ -123,8 +123,9 @@ func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, e
 	}
 }
 
-// maintain keeps the stored record of the loaded resource files usable for the next start. It writes the record when a
-// rolling upgrade completes, and re-encrypts it after a restore has replaced the data keys. It never applies the files.
+// maintain looks after the stored record of which resource files were loaded, which the next start depends on. It
+// writes the record when a rolling upgrade completes. It also re-encrypts the record after a restore has replaced the
+// data keys. It never applies the files.
 func (a *App) maintain(ctx context.Context, recorded bool, restore string) error {
 	if len(a.objects) == 0 {
 		return nil

@@ -82,8 +82,9 @@ func (a *App) try(ctx context.Context, changes []change.Change) (warnings []stri
 	return warnings, errors.Join(err, g.Close())
 }
 
-// complete returns the changes for the resource files. If the node has a store or joins a cluster, it omits resources
-// that refer to something outside the files, because they cannot be checked.
+// complete returns the changes from the resource files that can be validated offline. A node that has a store or joins
+// a cluster may already have other resources. On such a node, any resource with a reference outside the files is
+// skipped with a warning.
 func (a *App) complete() []change.Change {
 	if joins := a.cluster != nil && len(a.cluster.Join) > 0; !joins && !a.key.Used() {
 		return changesTo(a.objects)

@@ -19,9 +19,9 @@ import (
 
 func init() { caddy.RegisterModule(new(Guard)) }
 
-// Guard is loaded into every admin endpoint that Caddy opens, and records the endpoint's address before it listens:
-// scripts and services must never reach it. That includes the endpoints of configurations that fail to load later,
-// which Caddy leaves open. It has no routes.
+// Guard is an admin module without routes. Caddy loads it into every admin endpoint before the endpoint starts
+// listening. Guard then blocks scripts and services from reaching the endpoint's address. This also protects the
+// endpoint of a configuration that fails to load, which Caddy leaves open.
 type Guard struct{}
 
 // CaddyModule implements [caddy.Module].
@@ -38,7 +38,9 @@ func (*Guard) Provision(ctx caddy.Context) error {
 	if node.Forbid(addrs) {
 		return err
 	}
-	return nil // if there is a dgate app, its Start reports the error; otherwise there is nothing to guard
+	// No node exists yet, so the error can be ignored here. If the configuration has a dgate app, App.Start reports the
+	// same error.
+	return nil
 }
 
 // Addresses returns the addresses of Caddy's admin endpoints in the configuration of ctx. It returns an error if they

@@ -87,12 +87,12 @@ type Keeper struct {
 	limiter  *domaintls.Limiter
 	log      *domaintls.Log
 	warnings warnings
-	waiting  sync.Map // maps a handshake's context to the name it awaits; see attend
+	waiting  sync.Map // maps the context of each waiting handshake to its server name; see cancelOnFailure
 
 	work     sync.WaitGroup
-	watching chan struct{} // wakes watch when the configuration changes
-	fetching chan struct{} // wakes prefetch when the configuration changes
-	moved    chan struct{} // wakes watch when the domains change
+	watching chan struct{} // wakes the watch goroutine when the configuration changes
+	fetching chan struct{} // wakes the prefetch goroutine when the configuration changes
+	moved    chan struct{} // wakes the watch goroutine when the domains change
 }
 
 // New returns the keeper of a node. It does no background work until Start is called.

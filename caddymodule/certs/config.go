@@ -44,8 +44,8 @@ func (c *Config) tls() *caddytls.TLS {
 	return nil
 }
 
-// serves reports whether Caddy's own configuration provides a certificate for name, either loaded or managed without
-// on-demand TLS. DGate domains do not affect such names.
+// serves reports whether Caddy's own configuration provides a certificate for name. Manually loaded and managed
+// certificates count, but on-demand certificates do not. DGate domains have no effect on such names.
 func (c *Config) serves(name string) bool {
 	app := c.tls()
 	if app == nil {

@@ -18,10 +18,11 @@ import (
 // Issuer errors are saved in Caddy's storage. This keeps other nodes, and this node after a restart, from retrying an
 // order too early.
 
-// failureTimeout bounds each storage access for failure records, because Caddy waits for it.
+// failureTimeout limits each read or write of a failure record, because these operations block Caddy.
 const failureTimeout = 5 * time.Second
 
-// failure is the stored record for a name or a wider scope; see [domaintls.Scopes].
+// failure is the stored record of a failed issuance. It applies to one name or to a group of names; see
+// [domaintls.Scopes].
 type failure struct {
 	Failed   time.Time `json:"failed"`
 	Next     time.Time `json:"next"`
@@ -47,7 +48,7 @@ func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r
 	return storage.Store(ctx, failureKey(name), data)
 }
 
-// learn loads any stored failures that apply to name into the log.
+// learn reads the failure records that apply to name from storage, and adds them to k.log.
 func (k *Keeper) learn(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
@@ -126,7 +127,9 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	failure := domaintls.Failure{Issuers: issuers, Version: version}
 	failure.Problem, failure.Type = problemOf(err)
 	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)
-	if scope != name { // a wider scope must also cover the current versions of other domains
+	if scope != name {
+		// The failure affects other domains too. Use the latest store revision, so that the backoff applies to the
+		// current version of every domain.
 		failure.Version = k.node.Store.Status().Applied
 		k.log.GivenUp(name)
 	}
@@ -134,15 +137,16 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	if scope != name && k.Exact(name) {
 		k.log.Learn(name, record)
 	}
-	if failure.Type != "" && record.Leaf == nil { // share only ACME problems for names without a certificate
+	// Share the failure with other nodes only if it is an ACME problem and the name has no certificate yet.
+	if failure.Type != "" && record.Leaf == nil {
 		if err := storeFailure(ctx, storage, scope, record); err != nil {
 			k.node.Logger().Warn("failed to share a certificate issuance error with other nodes", zap.String("name", name), zap.Error(err))
 		}
 	}
 }
 
-// settle records the certificate in storage for name. A new certificate clears the last failure: another node has
-// since succeeded.
+// settle loads the certificate for name from storage and records it in k.log. A new certificate means that another node
+// has succeeded, so it clears the last failure.
 func (k *Keeper) settle(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
@@ -151,8 +155,8 @@ func (k *Keeper) settle(ctx context.Context, storage certmagic.Storage, name str
 	k.log.Served(name, leaf)
 }
 
-// obtaining records the start of issuance; the issuance lock is held. It returns an error, which aborts issuance, if
-// another node failed while this one waited for the lock.
+// obtaining records the start of issuance. It is called with the issuance lock held. If another node's attempt failed
+// while this node was waiting for the lock, it returns an error to abort issuance.
 func (k *Keeper) obtaining(storage certmagic.Storage, name string, renewal bool) error {
 	domain, err := k.Allow(name)
 	if err != nil {
@@ -173,22 +177,23 @@ func (k *Keeper) obtaining(storage certmagic.Storage, name string, renewal bool)
 // errNoLeader blocks new issuance, because both the issuance lock and the certificate are kept in the store.
 var errNoLeader = errors.New("waiting for the cluster to have a leader: certificates are in its store")
 
-// leaderPatience is how long a handshake waits for a leader. An election takes less.
-const leaderPatience = 2 * time.Second
+// leaderTimeout is how long a handshake waits for a Raft leader. It is longer than a normal election.
+const leaderTimeout = 2 * time.Second
 
-// awaitLeader waits up to leaderPatience for a leader. It reports whether there is one, or storage needs none.
+// awaitLeader waits up to leaderTimeout for a Raft leader, and reports whether there is one. It returns true
+// immediately if the storage does not depend on Raft.
 func (k *Keeper) awaitLeader(ctx context.Context, storage certmagic.Storage) bool {
-	if k.led(storage) {
+	if k.hasLeader(storage) {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaderPatience)
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	tick := time.NewTicker(leaderPatience / 20)
+	tick := time.NewTicker(leaderTimeout / 20)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			if k.led(storage) {
+			if k.hasLeader(storage) {
 				return true
 			}
 		case <-ctx.Done():
@@ -197,7 +202,7 @@ func (k *Keeper) awaitLeader(ctx context.Context, storage certmagic.Storage) boo
 	}
 }
 
-// led reports whether there is a leader, or the storage needs none.
-func (k *Keeper) led(storage certmagic.Storage) bool {
+// hasLeader reports whether the cluster has a leader. It is always true if the storage does not depend on Raft.
+func (k *Keeper) hasLeader(storage certmagic.Storage) bool {
 	return storage != k.node.Storage || k.node.Store.Status().Leader != ""
 }

@@ -14,15 +14,15 @@ import (
 // endKey is the connection context key for the function that cancels the handshake.
 type endKey struct{}
 
-// PrepareServer makes handshakes cancelable on the server of the handler being provisioned; see [Keeper.attend]. The
-// server must not have started yet.
+// PrepareServer makes handshakes cancelable on the server of the handler being provisioned; see
+// [Keeper.cancelOnFailure]. The server must not have started yet.
 func (c *Config) PrepareServer(ctx caddy.Context) {
 	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	if !ok || len(server.TLSConnPolicies) == 0 || slices.Contains(c.servers, server) {
 		return
 	}
 	c.servers = append(c.servers, server)
-	tellRetryAfter(c.tls()) // the TLS app is provisioned before the handlers
+	exposeRetryAfter(c.tls()) // the TLS app is provisioned before the handlers
 	server.RegisterConnContext(func(ctx context.Context, _ net.Conn) context.Context {
 		ctx, end := context.WithCancel(ctx)
 		return context.WithValue(ctx, endKey{}, end)
@@ -33,9 +33,9 @@ func (c *Config) PrepareServer(ctx caddy.Context) {
 // certificate.
 const leaderLost = 3
 
-// attend cancels the handshake of ctx if issuance of its certificate fails. Otherwise Caddy would keep the client
-// waiting for minutes while it retries.
-func (k *Keeper) attend(ctx context.Context, storage certmagic.Storage, name string) {
+// cancelOnFailure cancels the handshake of ctx if issuance of its certificate fails. Otherwise Caddy would keep the
+// client waiting for minutes while it retries.
+func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage, name string) {
 	end, ok := ctx.Value(endKey{}).(context.CancelFunc)
 	if !ok {
 		return
@@ -43,14 +43,14 @@ func (k *Keeper) attend(ctx context.Context, storage certmagic.Storage, name str
 	k.waiting.Store(ctx, name)
 	go func() {
 		defer k.waiting.Delete(ctx)
-		tick := time.NewTicker(leaderPatience)
+		tick := time.NewTicker(leaderTimeout)
 		defer tick.Stop()
 		for lost := 0; lost < leaderLost; {
 			select {
 			case <-ctx.Done(): // the handshake has ended
 				return
 			case <-tick.C:
-				if lost++; k.led(storage) {
+				if lost++; k.hasLeader(storage) {
 					lost = 0
 				}
 			}

@@ -28,8 +28,9 @@ func (k *Keeper) takeOver() {
 	}
 }
 
-// takeOver evicts the managed certificate for name, and returns true, if a custom certificate should be served instead.
-// That requires a domain with such a certificate, and an automation policy that uses [Manager].
+// takeOver evicts the managed certificate for name from Caddy's cache, so that a domain's custom certificate is served
+// instead. It does nothing and returns false unless there is such a certificate and the automation policy uses
+// [Manager].
 func (c *Config) takeOver(name string) bool {
 	if c.keeper.Certificate(name) == nil || c.serves(name) {
 		return false

@@ -100,7 +100,7 @@ func (k *Keeper) allow(ctx context.Context, storage certmagic.Storage, name stri
 		if err := k.allowNew(ctx, storage, name, domain); err != nil {
 			return err
 		}
-		k.attend(ctx, storage, name)
+		k.cancelOnFailure(ctx, storage, name)
 	}
 	k.Granted(name)
 	return nil

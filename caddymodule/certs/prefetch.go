@@ -17,7 +17,7 @@ const (
 	prefetchers = 4
 	// prefetchTimeout bounds one attempt.
 	prefetchTimeout = 2 * time.Minute
-	// prefetchPause is how long to leave prefetching to another node before checking again.
+	// prefetchPause is the delay before trying again when another node is prefetching.
 	prefetchPause = 30 * time.Second
 	// prefetchLock is held by the node that obtains certificates in advance.
 	prefetchLock = "dgate/prefetch"
@@ -104,7 +104,8 @@ func (k *Keeper) prefetched() map[string]bool {
 	return names
 }
 
-// obtainAll obtains certificates, if no other node is doing that. It returns the time until there is more to do.
+// obtainAll prefetches certificates, unless another node is already prefetching. It returns how long to wait before the
+// next round.
 func (k *Keeper) obtainAll(ctx context.Context, config *Config, due []string, tries map[string]try) (next time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -161,7 +162,7 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 		return true
 	}
 	record, ok := k.log.Get(name)
-	if !ok || !time.Now().Before(record.Next) { // no event has recorded the failure
+	if !ok || !time.Now().Before(record.Next) { // the event handler has not recorded this failure
 		k.failed(config.ctx.Storage(), name, "", err)
 		record, _ = k.log.Get(name)
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// tellRetryAfter makes the ACME issuers of app copy the Retry-After header into their error messages. Caddy passes on
+// exposeRetryAfter makes the ACME issuers of app copy the Retry-After header into their error messages. Caddy passes on
 // only the message, and not every CA states the retry time there. Call it before the app starts.
-func tellRetryAfter(app *caddytls.TLS) {
+func exposeRetryAfter(app *caddytls.TLS) {
 	if app == nil || app.Automation == nil {
 		return
 	}

@@ -28,7 +28,7 @@ func TestRetryAfter(t *testing.T) {
 	t.Cleanup(authority.Close)
 	issuer := new(caddytls.ACMEIssuer)
 	issuer.SetConfig(certmagic.NewDefault())
-	tellRetryAfter(&caddytls.TLS{Automation: &caddytls.AutomationConfig{Policies: []*caddytls.AutomationPolicy{{Issuers: []certmagic.Issuer{issuer}}}}})
+	exposeRetryAfter(&caddytls.TLS{Automation: &caddytls.AutomationConfig{Policies: []*caddytls.AutomationPolicy{{Issuers: []certmagic.Issuer{issuer}}}}})
 	tests := map[string]struct{ path, detail, want string }{
 		"only in the header": {"/refuse", "slow down", "2030-01-05 03:04:05"},
 		"in the text":        {"/refuse", "retry after 2031-01-01 00:00:00 UTC", "2031-01-01 00:00:00"},

@@ -13,8 +13,8 @@ import (
 const (
 	// watchPause is the interval between checks for expiring certificates and old failures.
 	watchPause = time.Hour
-	// lookPause delays the check after domains change, to batch changes.
-	lookPause = time.Second
+	// recheckDelay delays the check after domains change, to batch changes.
+	recheckDelay = time.Second
 	// warnPause is the minimum interval between warnings about one domain.
 	warnPause = 24 * time.Hour
 )
@@ -41,7 +41,7 @@ func (k *Keeper) watch(ctx context.Context) {
 		case <-tick.C:
 		case <-k.watching:
 		case <-k.moved:
-			tick.Reset(lookPause)
+			tick.Reset(recheckDelay)
 			select {
 			case <-tick.C:
 			case <-ctx.Done():

@@ -71,8 +71,8 @@ func checkBackup(cmd *cobra.Command, name string, env []string) error {
 	return report(cmd, all, len(objs))
 }
 
-// readBackup returns the resources of a backup in dependency order, without documents and secret values. The release
-// that wrote the backup had at least the returned feature level.
+// readBackup returns the resources of a backup in dependency order, without documents and secret values. It also
+// returns a lower bound for the feature level of the release that wrote the backup.
 func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	byKind := map[string][]resource.Object{}
 	header, err := state.ScanBackup(in, func(kind string) bool { return !state.Internal(kind) }, func(rec state.Record) error {
@@ -101,8 +101,8 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelTokens)), err
 }
 
-// tryStored validates resources in batches. It stores a batch even if the batch has errors, just as an upgraded node
-// keeps its resources, so that later batches can still be checked.
+// tryStored validates the resources of a backup in batches. Later batches may refer to earlier ones, so a batch is
+// stored even if it has errors. An upgraded node would keep those resources too.
 func tryStored(ctx context.Context, objs []resource.Object, env []string) (all []finding, err error) {
 	batches, err := cli.Batches(objs)
 	if err != nil {
@@ -124,7 +124,8 @@ func tryStored(ctx context.Context, objs []resource.Object, env []string) (all [
 				return all, err
 			}
 			changes[i] = change.Change{Object: obj, Kept: true}
-			// Give each resource its own place, or equal errors would be merged.
+			// Set a distinct Place for each resource. Otherwise identical errors in different resources would be
+			// merged.
 			listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()}
 		}
 		plan, rejected := g.Writer().Plan(ctx, changes...)

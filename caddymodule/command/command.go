@@ -41,7 +41,8 @@ func commands() []*cobra.Command {
 	return []*cobra.Command{initCommand(), devCommand(), testCommand(), checkCommand()}
 }
 
-// variablesOf adds the variables of files to the process, and returns the resulting value of each.
+// variablesOf loads env files into the process environment. It returns the effective value of each variable that the
+// files define.
 func variablesOf(cmd *cobra.Command, files []string) (map[string]string, error) {
 	values := map[string]string{}
 	warnings, err := envfile.Load(files, func(name, value string) error {

@@ -166,6 +166,6 @@ func (d *dev) config() ([]byte, error) {
 	})
 }
 
-// stamps returns the change stamps of all files in the directory and of all imported files, which may be outside the
-// directory.
+// stamps returns the stamps used to detect file changes. They cover all files in the directory, and all imported files,
+// even those outside the directory.
 func (d *dev) stamps() []watch.Stamp { return append(watch.Below(d.dir), d.imported.Stamps()...) }

@@ -50,7 +50,7 @@ func (d *dev) apply(ctx context.Context) {
 	summary := "no changes to apply"
 	for i, r := range results.Each {
 		if r.Changed || first { // the first time, list everything
-			fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Green, told(changes[i], r.Created || first)))
+			fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Green, formatChange(changes[i], r.Created || first)))
 			summary = fmt.Sprintf("applied in %d ms", time.Since(began).Milliseconds())
 		}
 	}
@@ -112,8 +112,8 @@ func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Cha
 	return changes, err
 }
 
-// told formats a change for display.
-func told(c change.Change, created bool) string {
+// formatChange formats a change for display.
+func formatChange(c change.Change, created bool) string {
 	key := c.Target()
 	text := key.Kind + " " + key.Name
 	if key.Namespace != "" && key.Namespace != resource.DefaultNamespace {

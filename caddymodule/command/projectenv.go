@@ -16,7 +16,7 @@ const envfileUsage = envfile.Usage + ` (default: the project's .env; "" for none
 
 // findEnv returns the nearest .env file in or above dir, or "". It looks only within roots and the working directory.
 func findEnv(dir string, roots []string) string {
-	dir, _ = filepath.Abs(dir) // on an error, no root contains it
+	dir, _ = filepath.Abs(dir) // on error, dir is empty and matches no root
 	contains := func(root string) bool {
 		root, _ = filepath.Abs(root)
 		rel, err := filepath.Rel(root, dir)
@@ -31,8 +31,8 @@ func findEnv(dir string, roots []string) string {
 	return ""
 }
 
-// projectEnv returns the variables of a result of [findEnv]. An invalid file gets only a warning, because it may be
-// meant for another program.
+// projectEnv reads the variables of a .env file found by [findEnv]. An invalid file causes only a warning, because it
+// may be meant for another program.
 func projectEnv(cmd *cobra.Command, file string) map[string]string {
 	if file == "" {
 		return nil
@@ -54,8 +54,8 @@ func projectEnv(cmd *cobra.Command, file string) map[string]string {
 	return values
 }
 
-// loadEnv adds the variables of files to the process. Without --envfile, it uses the .env for path, if that is a
-// directory.
+// loadEnv loads the files given with --envfile into the process environment. If the flag is absent and path is a
+// directory, it loads the nearest .env file instead.
 func loadEnv(cmd *cobra.Command, files []string, path string) error {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() || cmd.Flags().Changed("envfile") {
 		_, err := variablesOf(cmd, files)

@@ -64,7 +64,7 @@ type tests struct {
 	moduletest.Runner
 	junit string
 	watch bool
-	envOf func(file string) map[string]string // if set, gives each test file its variables
+	envOf func(file string) map[string]string // returns the environment variables for a test file; may be nil
 }
 
 func (t tests) run(cmd *cobra.Command, paths []string) error {

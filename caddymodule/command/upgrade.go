@@ -23,8 +23,8 @@ type storedRoute struct {
 	*resource.Route
 	service *resource.Service // nil if the route has no service
 	steps   []storedStep      // the namespace's steps, then the service's, then the route's
-	// besideUnchecked is true if this route has a step that can reject requests, and another route in the namespace
-	// lacks that step. Only other routes with a path parameter or wildcard count.
+	// besideUnchecked is true if this route has a guard that another route in its namespace lacks. A guard is any step
+	// that can reject requests. The other route must have a path parameter or a wildcard.
 	besideUnchecked bool
 }
 
@@ -133,7 +133,8 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	return routes
 }
 
-// markUnchecked sets besideUnchecked. Only a route with parameters or a wildcard can match an ambiguous path.
+// markUnchecked sets besideUnchecked on each route. It compares only against routes with a path parameter or wildcard,
+// because no other route can match an ambiguous path.
 func markUnchecked(routes []storedRoute) {
 	type use struct{ namespace, step string }
 	useOf := func(r storedRoute, s storedStep) use {

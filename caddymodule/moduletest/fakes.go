@@ -56,8 +56,8 @@ func (f *fakes) failure() goja.Value {
 	return obj
 }
 
-// late returns the first failure that happened after its request had ended, as in ctx.waitUntil. It clears the list of
-// failures.
+// late returns the first fake upstream failure that no request has reported, and clears the list. Such failures happen
+// after the response, for example in ctx.waitUntil.
 func (f *fakes) late() error {
 	if len(f.failed) == 0 {
 		return nil

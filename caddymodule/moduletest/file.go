@@ -93,7 +93,7 @@ func (f *file) renew(ctx context.Context) (err error) {
 	return err
 }
 
-// end closes the gateways selected by which.
+// end closes and removes the gateways for which the given function returns true.
 func (f *file) end(which func(*gateway) bool) error {
 	var errs []error
 	f.gateways = slices.DeleteFunc(f.gateways, func(g *gateway) bool {

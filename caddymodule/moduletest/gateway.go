@@ -34,7 +34,7 @@ var script = native.NewScript("gateway", source, nil) //nolint:gochecknoglobals 
 type gateway struct {
 	log   *zap.Logger
 	env   map[string]string
-	call  uint64 // the VM call of the test that created the gateway; 0 at the top level
+	call  uint64 // identifies the test that created the gateway; 0 if it was created outside a test
 	fakes *fakes
 	back  *offline.Network // carries the gateway's requests to the fake upstreams
 	front *offline.Network // carries the test's requests to the gateway

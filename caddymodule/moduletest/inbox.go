@@ -10,7 +10,7 @@ import (
 // inbox lets other goroutines run functions on the loop of a VM, as long as a test runs there.
 type inbox struct {
 	vm   *js.VM
-	call uint64 // the VM call of the current test
+	call uint64 // identifies the VM call that runs the current test
 
 	mu      sync.Mutex
 	ctx     context.Context //nolint:containedctx // the current test's context

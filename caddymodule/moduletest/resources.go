@@ -120,7 +120,8 @@ func (r resources) load() (all manifest.Resources, err error) {
 	return all, errors.Join(errs...)
 }
 
-// withValues removes the secrets and certificates that have no value, so that a test needs only those that it uses.
+// withValues removes the secrets and certificates that have no value. A test then has to provide values only for the
+// ones it uses.
 func withValues(all manifest.Resources) manifest.Resources {
 	for _, r := range all {
 		if d, ok := r.Object.(*resource.Domain); ok && d.PrivateKey == resource.Redacted {

@@ -131,7 +131,7 @@ func (m *canaryMetrics) collect(out chan<- prometheus.Metric, table *gateway.Tab
 			continue
 		}
 		namespace, counts := t.Record.Namespace, t.Tally.Counts()
-		out <- gauge(m.share, t.Record.Share*truth(t.Runs() && !t.Tally.Stopped()), namespace)
+		out <- gauge(m.share, t.Record.Share*boolToFloat(t.Runs() && !t.Tally.Stopped()), namespace)
 		for group, served := range map[string]candidate.Served{"canary": counts.Canary, "baseline": counts.Live} {
 			out <- counter(m.requests, served.Requests, namespace, group)
 			out <- counter(m.failures, served.Failures, namespace, group)

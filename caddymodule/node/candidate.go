@@ -34,8 +34,8 @@ type peerCounts struct {
 
 type countsKey struct{ node, candidate string }
 
-// hear records the counts sent by another node.
-func (n *peerCounts) hear(from string, message []byte) error {
+// receive records the counts sent by another node.
+func (n *peerCounts) receive(from string, message []byte) error {
 	c := nodeCounts{heard: time.Now()}
 	if err := json.Unmarshal(message, &c); err != nil {
 		return err
@@ -156,7 +156,7 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 		if message.Final {
 			n.Gateway.EndRehearsal(id)
 		}
-		if n.tellAll(ctx, message) && message.Final {
+		if n.broadcastCounts(ctx, message) && message.Final {
 			return
 		}
 		if pilot != nil {
@@ -172,7 +172,8 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 // openGrace is how long after the end of a rehearsal its requests may take to finish.
 const openGrace = 2 * time.Second
 
-// finished ends the counting for a candidate that is over, and reports whether the counts are final.
+// finished reports whether a candidate has ended and its request counts are final. If the candidate has ended, it also
+// stops the counting.
 func finished(t *gateway.Candidate) bool {
 	switch now := time.Now(); {
 	case !t.Record.Over(now):
@@ -185,8 +186,8 @@ func finished(t *gateway.Candidate) bool {
 	return t.Tally.Idle()
 }
 
-// tellAll sends counts to all other nodes, and reports whether all of them received the message.
-func (n *Node) tellAll(ctx context.Context, c nodeCounts) bool {
+// broadcastCounts sends counts to all other nodes, and reports whether all of them received the message.
+func (n *Node) broadcastCounts(ctx context.Context, c nodeCounts) bool {
 	message, err := json.Marshal(c)
 	if err != nil {
 		return false

@@ -34,7 +34,7 @@ type Settings struct {
 	Gateway   gateway.Options
 	// Files reads the node's resource files; see [change.Writer.Files].
 	Files func() (node string, listed []change.Listed, err error)
-	// Purge applies a cache purge from another node. A nil argument purges all responses.
+	// Purge applies a cache purge from another node. A nil argument purges all cached responses.
 	Purge func(what []byte)
 	// KEKs are the configured key-encryption keys.
 	KEKs []*keyring.KEK
@@ -84,20 +84,22 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 	if event.Name() == "started" {
 		c.began.Store(true)
-		// Wait until now, because a configuration that fails to start must not delete backups.
+		// Apply the backup settings only after a successful start. A configuration that fails to start must not delete
+		// old backups.
 		c.node.Backups.Configure(c.Backup)
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
 		go c.node.Limiter.SaveOften(c.node.followed)
 		// Do not wait for Caddy to drain its requests, which may take indefinitely.
-		time.AfterFunc(c.goodbyeDelay(), c.node.goodbye)
+		time.AfterFunc(c.stepDownDelay(), c.node.stepDown)
 	}
 	return nil
 }
 
-// Prepare makes the store usable by modules that are provisioned before c starts. If the store is open, it adds c's
-// encryption keys, since a module may read certificates that only those keys decrypt. Otherwise it applies the settings
-// needed to open the store, unless a configuration has already started.
+// Prepare lets modules use the store while c is still being provisioned.
+//
+// If the store is open, Prepare adds c's encryption keys, which a module may need to decrypt certificates. If the store
+// is not open and no configuration has started, Prepare applies the settings needed to open it.
 func (n *Node) Prepare(c *Config) error {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
@@ -153,7 +155,9 @@ func (n *Node) Unconfigure(c *Config) {
 	}
 	n.Backups.Configure(rest[len(rest)-1].Backup)
 	n.Certs.Wake()
-	if n.Open() { // c's keys may have encrypted data that the previous configuration needs after a restart
+	if n.Open() {
+		// Unlock again with the previous configuration's keys. The failed configuration may have encrypted data with
+		// its own keys, which would be unreadable after a restart.
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		n.Unlock(ctx)

@@ -12,10 +12,10 @@ import (
 // exitTimeout bounds a node's cluster operations at shutdown.
 const exitTimeout = 5 * time.Second
 
-// goodbye transfers leadership, or leaves the cluster, when Caddy exits. It runs once, before the store is finally
+// stepDown transfers leadership, or leaves the cluster, when Caddy exits. It runs once, before the store is finally
 // closed.
-func (n *Node) goodbye() {
-	n.parting.Do(func() {
+func (n *Node) stepDown() {
+	n.stepDownOnce.Do(func() {
 		s := n.settings.Load()
 		if s.Cluster == nil {
 			return
@@ -34,10 +34,10 @@ func (n *Node) goodbye() {
 	})
 }
 
-// goodbyeDelay returns how long to delay goodbye once Caddy begins to exit. A node cannot write after leaving its
-// cluster, so it remains a member during shutdown_delay and a little longer for the last requests. Closing the node
-// ends the delay early.
-func (c *Config) goodbyeDelay() time.Duration {
+// stepDownDelay returns how long to wait before calling stepDown once Caddy begins to exit. A node cannot write after
+// it has left its cluster. It therefore remains a member during shutdown_delay, plus some time for the last requests.
+// Closing the node ends the wait early.
+func (c *Config) stepDownDelay() time.Duration {
 	if c.Cluster == nil || !c.Cluster.LeaveOnExit {
 		return 0
 	}

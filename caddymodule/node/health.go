@@ -24,7 +24,7 @@ func (n *Node) serveHealth(ctx context.Context, message []byte) (any, error) {
 	return n.Gateway.Health(ctx, q.Namespace, q.Service)
 }
 
-// ServiceHealth is what one node knows of the upstreams of a service.
+// ServiceHealth describes the health of a service's upstreams, as seen by one node.
 type ServiceHealth struct {
 	// Node is the name of the reporting node.
 	Node string

@@ -29,12 +29,12 @@ func (n *Node) startLimits(ctx context.Context) {
 	n.background.Go(func() { n.Limiter.Share(ctx, others{n.Store, limitsSubject}) })
 }
 
-// mixed reports whether the cluster may have members of an older release, which identifies a rate limit by its position
-// in the list of steps.
+// mixed reports whether the cluster may have members that run an older release. Those members identify a rate limit by
+// its position in the list of steps.
 func (n *Node) mixed() bool { return n.Store.DB().UsedLevel() < state.LevelQuotas }
 
-// followUpgrade keeps the limiter's record of rate limit positions up to date until all members are upgraded; see
-// [Node.mixed].
+// followUpgrade runs until all members are upgraded. Whenever the routing table changes, it records the position of
+// each rate limit in its list of steps, because older releases identify rate limits by position.
 func (n *Node) followUpgrade(ctx context.Context) {
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
@@ -57,7 +57,7 @@ func (n *Node) followUpgrade(ctx context.Context) {
 	}
 }
 
-// Usage lists the quotas of a consumer, after clearing their counts if reset is true.
+// Usage lists the quotas of a consumer. If reset is true, it first clears their counters.
 func (n *Node) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota, error) {
 	if reset && n.mixed() {
 		return nil, resource.Errorf(resource.Conflict, "resetting usage needs feature level %d: upgrade all nodes first", state.LevelQuotas)

@@ -133,7 +133,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 	for name, up := range g.Upstreams() {
 		labels := []string{name.Namespace, name.Service, up.Label, up.Address}
-		out <- gauge(m.healthy, truth(up.Healthy), labels...)
+		out <- gauge(m.healthy, boolToFloat(up.Healthy), labels...)
 		out <- gauge(m.upstreamInFlight, float64(up.Requests), labels...)
 		out <- counter(m.addressFailures, up.Failures, labels...)
 	}
@@ -154,10 +154,10 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		index, problem := g.Progress()
 		out <- gauge(m.table, float64(index))
 		collectDurations(out, m.build, g.Builds())
-		out <- gauge(m.built, truth(problem == nil))
+		out <- gauge(m.built, boolToFloat(problem == nil))
 		failed := m.node.SelfCheck().Checks()
 		for _, check := range adminapi.Checks {
-			out <- gauge(m.selfCheck, truth(!slices.Contains(failed, check)), check)
+			out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failed, check)), check)
 		}
 		m.node.Certs.Collect(out)
 		m.backups.collect(out, m.node.Backups.Status())
@@ -188,8 +188,8 @@ func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metri
 	return prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 }
 
-// truth converts a bool to a gauge value.
-func truth(b bool) float64 {
+// boolToFloat converts a bool to a gauge value.
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}
@@ -215,12 +215,12 @@ func newClusterMetrics(d *descs) clusterMetrics {
 }
 
 func (m *clusterMetrics) collect(out chan<- prometheus.Metric, s raftstorage.Status, roles map[raftstorage.MemberRole]int) {
-	out <- gauge(m.leads, truth(s.Leader != "" && s.Leader == s.ID))
-	out <- gauge(m.led, truth(s.Leader != ""))
+	out <- gauge(m.leads, boolToFloat(s.Leader != "" && s.Leader == s.ID))
+	out <- gauge(m.led, boolToFloat(s.Leader != ""))
 	out <- gauge(m.term, float64(s.Term))
 	for role, count := range roles {
 		out <- gauge(m.members, float64(count), string(role))
 	}
 	out <- gauge(m.tolerance, float64(s.FaultTolerance))
-	out <- gauge(m.member, truth(s.Joining == "" && !s.Removed && !s.Superseded && s.Diverged == ""))
+	out <- gauge(m.member, boolToFloat(s.Joining == "" && !s.Removed && !s.Superseded && s.Diverged == ""))
 }

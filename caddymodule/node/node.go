@@ -57,13 +57,14 @@ type Node struct {
 	Certs *certs.Keeper
 	// Storage is the certificate storage backed by the store.
 	Storage *Storage
-	// Fetch makes the requests of scripts.
+	// Fetch is the HTTP client for scripts.
 	Fetch *fetch.Client
 	// Data gives scripts and policies access to stored data.
 	Data *moduledata.Data
-	// Limiter holds the rate limit counters. Only nodes from [Acquire] share the process-wide limiter.
+	// Limiter holds the rate limit counters. Nodes created by [Acquire] share the process-wide limiter; other nodes
+	// have their own.
 	Limiter *ratelimit.Limiter
-	// PolicyValues holds what policies keep across reloads, such as the keys of identity providers.
+	// PolicyValues holds policy state that survives reloads, such as the keys of identity providers.
 	PolicyValues sync.Map
 	// Stats reports the statistics of all nodes.
 	Stats *traffic.Reporter
@@ -92,9 +93,9 @@ type Node struct {
 
 	endSchedules func() // cancels scheduled runs and waits until their results are stored
 
-	announced  chan struct{}  // closed when announceAll has returned
-	background sync.WaitGroup // goroutines for keys, purges, rate limits, statistics, backups and candidates
-	parting    sync.Once      // makes goodbye run only once
+	announced    chan struct{}  // closed when announceAll has returned
+	background   sync.WaitGroup // goroutines for keys, purges, rate limits, statistics, backups and candidates
+	stepDownOnce sync.Once      // makes stepDown run only once
 }
 
 // New returns a node without opening anything.
@@ -111,7 +112,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		Applied: func(took time.Duration) { n.metrics.store.apply.Observe(took.Seconds()) },
 		Told: map[string]func(string, []byte) error{
 			limitsSubject:    n.Limiter.Hear,
-			candidateSubject: n.peerCounts.hear,
+			candidateSubject: n.peerCounts.receive,
 			tailSubject:      func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
 		},
 		Asked: map[string]func(context.Context, []byte) (any, error){healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck},
@@ -337,7 +338,7 @@ func (n *Node) close() error {
 	if n.started {
 		n.endSchedules()
 		if caddy.Exiting() {
-			n.goodbye()
+			n.stepDown()
 		}
 		n.cancel()
 		n.Gateway.Tail.Close()

@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Cache purges reach all nodes through one record in the store, which lists the latest purges in order. Nodes follow
-// it while they run; their caches are empty at startup. A node that has missed more purges than the record holds
-// clears all cached responses.
+// Cache purges are replicated through one record in the store, which lists the latest purges in order. Each running
+// node watches this record. Purges from before a node started do not matter, because its cache starts empty. A node
+// that has missed more purges than the record holds clears all cached responses.
 
 func purgesKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "purges"} }
 
@@ -90,7 +90,7 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	}, err
 }
 
-// purgeSince applies the purges after the one with ID done, and returns the ID of the last one.
+// purgeSince applies the purges that follow the purge with the given ID. It returns the ID of the newest purge.
 func (n *Node) purgeSince(last []purge, done string) string {
 	if len(last) == 0 {
 		return done

@@ -28,8 +28,8 @@ func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	return host.Deps{Fetch: client, Documents: data, Cache: cache.Replayed()}
 }
 
-// dryStore simulates changes without storing them. It receives only the writes that scripts make outside a replayed
-// request, because each replay buffers its own writes.
+// dryStore simulates changes without storing them. Each replayed request buffers its own writes, so dryStore receives
+// only the writes that scripts make outside a request.
 type dryStore struct{ change.Store }
 
 // Propose implements [change.Store].

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// scheduledJobs is the prefix of the job names of modules. Namespace and name follow.
+	// scheduledJobs is the prefix of a module's job name. It is followed by the module's namespace and name.
 	scheduledJobs = "schedule/"
-	// doneRuns and failedRuns prefix a job name to record the result of its last run.
+	// doneRuns and failedRuns are prepended to a job name to form the key that records the result of its last run.
 	doneRuns, failedRuns = "done/", "failed/"
 	// recordPause is the delay before retrying to store the result of a run.
 	recordPause = 5 * time.Second
@@ -46,7 +46,8 @@ func (n *Node) scheduler() *schedule.Keeper {
 		},
 		Claimed: func(job, slot string) bool {
 			last, _, err := n.Store.LastRun(job)
-			return err == nil && last >= slot // on error, Once is called next and reports it
+			// On error, treat the run as unclaimed. The scheduler then calls Once, which reports the error.
+			return err == nil && last >= slot
 		},
 		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
 			lock, err := n.Store.TryLock(ctx, job)
@@ -87,8 +88,8 @@ func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 	return err
 }
 
-// holding calls run and then releases lock. If the lock is lost, run is canceled before another node can acquire the
-// lock.
+// holding calls the given function and then releases the lock. If the lock is lost, the function's context is canceled
+// before another node can acquire the lock.
 func (n *Node) holding(ctx context.Context, lock *raftstorage.Lock, run func(context.Context)) {
 	defer func() {
 		late, done := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
@@ -138,8 +139,8 @@ func (n *Node) followSchedules(ctx context.Context) {
 	n.scheduler().Follow(ctx)
 }
 
-// recordRun stores the result of a run, for Schedules. Without a leader, it retries until ctx ends, and then once
-// more.
+// recordRun stores the result of a run, which [Node.Schedules] reports. It retries on errors, such as a missing leader.
+// After ctx is canceled, it makes one final attempt.
 func (n *Node) recordRun(ctx context.Context, name, slot string) {
 	for {
 		last := ctx.Err() != nil

@@ -84,8 +84,8 @@ type PeerCheck struct {
 	Pool string `json:"pool"`
 }
 
-// pool returns this node's [PeerCheck.Pool]. Edges form their own pool, because the other nodes may be in another
-// region or get no client traffic at all.
+// pool returns the name of the group of nodes that can take over each other's traffic. Edge nodes form a separate pool,
+// because the other nodes may be in another region or get no client traffic at all.
 func (n *Node) pool() string {
 	if n.Store.Status().Edge {
 		return "edges"
@@ -142,12 +142,13 @@ type Comparison struct {
 	// Replaceable is true if at least half of the serving nodes in this node's pool have fewer faults, and so can take
 	// over its traffic. It is never true for the node with the fewest faults.
 	Replaceable bool
-	// Unknown is true if the node has peers, but none of them has responded, is serving and is up to date.
+	// Unknown is true if the node has peers but could not be compared with any of them. A peer is compared only if it
+	// responds, is serving and is up to date.
 	Unknown bool
 }
 
-// compare compares faults with the self-checks of peers. It ignores peers whose applied index is below since, because
-// they may not have the faulty resource yet.
+// compare compares this node's faults with the self-checks of its peers. It ignores peers that have not applied the
+// given log index, because they may not have received the faulty resource yet.
 func compare(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
 	c := Comparison{Faults: faults, Unknown: true}
 	serving, better := 1, 0

@@ -34,15 +34,17 @@ func (n *Node) CheckServing(ctx context.Context) error {
 	return err
 }
 
-// openedComplete is like [Node.Opened], but fails on a cluster member that has not caught up yet. Access to documents
-// and secrets needs this check, because scripts can also run outside routes.
+// openedComplete is like [Node.Opened], but fails on a cluster member that has not caught up yet. Routes already make
+// this check. It is repeated for documents and secrets because scripts can also run outside routes.
 func (n *Node) openedComplete(ctx context.Context) (*change.Writer, error) {
 	w, err := n.Opened(ctx)
 	if err != nil || n.Serving() {
 		return w, err
 	}
 	now, cancel := context.WithCancel(ctx)
-	cancel() // check without waiting, because a status request reads the secrets of every service
+	// A canceled context makes CaughtUp return immediately. Waiting would stall status requests, which read the secrets
+	// of every service.
+	cancel()
 	if _, err := n.Store.CaughtUp(now); err != nil && (len(n.Store.Others()) > 0 || n.Store.DB().ClusterID() == "") {
 		return nil, resource.Errorf(resource.NoLeader, "%v", err)
 	}

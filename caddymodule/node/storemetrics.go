@@ -64,7 +64,7 @@ func (m *storeMetrics) describe(out chan<- *prometheus.Desc) {
 	m.apply.Describe(out)
 }
 
-// collect is called while the store is open, or closing.
+// collect sends the store's metrics to out. The store must have been opened, but may be closing.
 func (m *storeMetrics) collect(out chan<- prometheus.Metric, store *raftstorage.Node) {
 	status := store.Status()
 	out <- gauge(m.applied, float64(status.Applied))
@@ -72,7 +72,7 @@ func (m *storeMetrics) collect(out chan<- prometheus.Metric, store *raftstorage.
 	if db := store.DB(); db != nil {
 		out <- gauge(m.size, float64(db.Size()))
 	}
-	out <- gauge(m.works, truth(status.StorageFailed == "" && status.Halted == ""))
+	out <- gauge(m.works, boolToFloat(status.StorageFailed == "" && status.Halted == ""))
 	out <- gauge(m.snapshot, float64(status.SnapshotIndex))
 	if !status.SnapshotTime.IsZero() {
 		out <- gauge(m.snapshotTime, float64(status.SnapshotTime.UnixMilli())/1000)

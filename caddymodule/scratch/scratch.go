@@ -30,8 +30,8 @@ import (
 // Timeout limits a run, including its setup.
 const Timeout = 10 * time.Second
 
-// atOnce limits the number of concurrent gateways, to bound memory use.
-var atOnce = make(chan struct{}, 2) //nolint:gochecknoglobals // the limit is process-wide
+// gatewaySlots limits the number of concurrent gateways, to bound memory use.
+var gatewaySlots = make(chan struct{}, 2) //nolint:gochecknoglobals // the limit is process-wide
 
 // logger discards its output; log entries are collected through the gateway's tail.
 var logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.DebugLevel)).Named("dgate") //nolint:gochecknoglobals // a constant
@@ -41,8 +41,8 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 	ctx, cancel := context.WithTimeoutCause(change.Isolated(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout))
 	defer cancel()
 	select {
-	case atOnce <- struct{}{}:
-		defer func() { <-atOnce }()
+	case gatewaySlots <- struct{}{}:
+		defer func() { <-gatewaySlots }()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
@@ -81,8 +81,8 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 	return answer, nil
 }
 
-// store applies the copied resources. It enables denyByDefault last, because unguarded routes cannot be stored once
-// that is on.
+// store applies the copied resources. It enables denyByDefault last, because a namespace with that setting rejects new
+// unguarded routes.
 func store(ctx context.Context, w *change.Writer, changes []change.Change) error {
 	var last []change.Change
 	for i, c := range changes {

@@ -27,9 +27,9 @@ var ErrRequestBody = errors.New("the request's body cannot be read")
 
 var errBodySent = &js.TypeError{Message: "the request's body has already been passed on: read it in requestModifier first"}
 
-// PassBody records the request body while an upstream or another handler reads it. Call it before passing the request
-// on, if another hook may run afterwards. That hook can then still read a small body. For a large body it gets an
-// error, never just the unread remainder.
+// PassBody keeps a copy of a small request body while an upstream or another handler reads it, so that a later hook can
+// still read the body. Call it before passing the request on, if another hook may run afterwards. If the body was too
+// large to copy, the later hook gets an error rather than a partial body.
 func (s *Scope) PassBody() {
 	if r := s.r; r.ContentLength != 0 && r.ContentLength <= smallUpload && r.Body != nil && !s.body.loaded && !httpmsg.Connects(r) {
 		s.upload = newUpload(r)
@@ -57,9 +57,11 @@ func (b clientBody) Read(p []byte) (int, error) {
 
 // requestBody is the request body, read on demand and at most once.
 type requestBody struct {
-	data    []byte // the body without its content coding
-	loaded  bool
-	counted int8  // 1 + the index of the last hook whose memory budget was charged for data
+	data   []byte // the body without its content coding
+	loaded bool
+	// counted identifies the last hook whose memory budget was charged for the body. It is the hook's index plus 1, or
+	// 0 for none.
+	counted int8
 	err     error // the error from the first read; later reads return it too
 }
 
@@ -91,7 +93,8 @@ func (b *requestBody) load(f *frame) {
 	defer u.mu.Unlock()
 	switch data, whole := u.whole(); {
 	case f.hook == RequestHandler && !u.touched.Load():
-		defer func() { u.ReadCloser = r.Body }() // let the Request object read the copy that receive leaves in r.Body
+		// b.receive consumes the body and leaves a buffered copy in r.Body. Make the Request object read that copy.
+		defer func() { u.ReadCloser = r.Body }()
 		b.receive(f)
 	case !whole:
 		b.err = errBodySent
@@ -211,7 +214,8 @@ func (b failedBody) Read([]byte) (int, error) { return 0, b.err }
 // errLimit is returned by readAll when the limit is exceeded.
 var errLimit = errors.New("limit reached")
 
-// readAll reads at most limit bytes. With errLimit it also returns what it has read.
+// readAll reads r to the end. If r has more than limit bytes, it returns the bytes read so far and errLimit. A limit of
+// 0 means no limit.
 func readAll(r io.Reader, size, limit int64) ([]byte, error) {
 	if limit <= 0 {
 		return native.ReadAll(r, size)

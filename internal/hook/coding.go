@@ -35,8 +35,8 @@ func (f *frame) decode(raw []byte, encodings []string, limit int64) (data []byte
 	bodies := f.vm.Bodies()
 	f.vm.Blocking(func() {
 		data, err = decode(raw, encodings, limit, bodies)
-		// Only a few scripts may process large bodies at a time, and Blocking has released the slot of this script.
-		// Add(0) makes the script wait for a slot again before it resumes.
+		// A script must hold one of a limited number of slots to process a large body. vm.Blocking has released this
+		// script's slot. Add(0) reacquires a slot before the script resumes.
 		bodies.Add(0)
 	})
 	return data, err

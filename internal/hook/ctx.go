@@ -48,7 +48,8 @@ func (v *ctxView) Get(key string) goja.Value {
 	return f.ctxBag.get(f, &f.s.bags().ctx, key)
 }
 
-// readsClient records that a hook has read data that may differ between requests with the same method and URL.
+// readsClient records that the running hook has read client-specific data, meaning anything other than the request's
+// method and URL. See [Scope.ReadClient].
 func (f *frame) readsClient() { f.s.readClient = f.s.readClient || f.hook != RequestHandler }
 
 // ReadClient reports whether a hook other than requestHandler may have read more of the request than its method and URL.
@@ -233,7 +234,7 @@ var ctxMethods = map[string]method{
 	"redirect":  {Arity: 1, Call: onResponse("redirect")},
 	"setHeader": {Arity: 2, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.answering("ctx.setHeader")
+		f.checkCanRespond("ctx.setHeader")
 		name := headers.Name(c.vm, "ctx.setHeader", call.Argument(0))
 		f.s.w.Header()[name] = []string{headers.Value(c.vm, call.Argument(1))}
 		return goja.Undefined()
@@ -244,14 +245,14 @@ var ctxMethods = map[string]method{
 func onResponse(name string) func(*vmCache, goja.FunctionCall) goja.Value {
 	return func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.answering("ctx." + name)
+		f.checkCanRespond("ctx." + name)
 		return responseMethods[name].Call(c, goja.FunctionCall{This: f.response(), Arguments: call.Arguments})
 	}
 }
 
-// answering throws if the running hook is responseModifier, which must change the upstream's response instead of
+// checkCanRespond throws if the running hook is responseModifier, which must change the upstream's response instead of
 // writing its own.
-func (f *frame) answering(what string) {
+func (f *frame) checkCanRespond(what string) {
 	if f.hook == ResponseModifier {
 		f.vm.ThrowType("%s is not available in responseModifier: change ctx.upstream() instead", what)
 	}

@@ -61,9 +61,9 @@ func (f *frame) Namespace() string {
 // not access the request.
 func (f *frame) Loops() []string { return f.loops }
 
-// shared is the scope for code that an earlier request left pending on the VM. Such code reaches the current
-// request only through objects that the request has given it, as in a queued job. It may use fetch and the namespace's
-// data, because the running hook may be awaiting its result.
+// shared is the scope for callbacks that an earlier request left pending on the VM. Such a callback can access the
+// current request only through objects that were passed to it, for example in a job queue. It may still use fetch and
+// the namespace's data, because the running hook may be awaiting its result.
 type shared struct{ f *frame }
 
 // Shared implements [js.SharedScope].
@@ -94,7 +94,7 @@ func (f *frame) object(view goja.DynamicObject) *goja.Object {
 // on a VM.
 type bag struct{ obj *goja.Object }
 
-// open returns the bag's object, restoring the properties that earlier hooks saved in kept.
+// open returns the bag's JavaScript object. On first use, it restores the properties that earlier hooks saved as JSON.
 func (b *bag) open(f *frame, kept *[]byte) *goja.Object {
 	if b.obj != nil {
 		return b.obj

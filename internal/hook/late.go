@@ -17,21 +17,22 @@ type late struct {
 	run      *js.Run // the call that continues in the background; nil until the hook ends
 	promises []goja.Value
 
-	// cancel is set if the call has its own context, which can outlive the request. Until released is set, canceling
-	// the request also cancels that context. Calling attached removes this link.
+	// These fields are used if the call has its own context, which can outlive the request. The cancel function cancels
+	// that context. Cancellation of the request propagates to it until the released flag is set or attached() is
+	// called.
 	cancel   context.CancelCauseFunc
 	attached func() bool
 	released atomic.Bool
 
-	watches []func() bool // each function unregisters one whenGone callback
+	watches []func() bool // each function unregisters one onDisconnect callback
 }
 
-// enter prepares f for a hook and returns the context to run it in. With mayLeave, the context can outlive the
-// request.
-func (f *frame) enter(mayLeave bool) context.Context {
+// enter prepares f for a hook and returns the context to run the hook in. If detachable is true, the context can
+// outlive the request.
+func (f *frame) enter(detachable bool) context.Context {
 	request := f.s.r.Context()
 	f.late, f.claimsObj, f.consumerObj, f.loops = nil, nil, nil, f.s.r.Header["Cdn-Loop"]
-	if !mayLeave {
+	if !detachable {
 		return request
 	}
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(request))
@@ -59,9 +60,9 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// whenGone calls fn if the client disconnects before the response is complete. From now on, a disconnect no longer
-// cancels the call: fn notifies the script, which ends by itself.
-func (l *late) whenGone(fn func()) {
+// onDisconnect registers fn to be called if the client disconnects before the response is complete. Once a callback is
+// registered, a disconnect no longer cancels the hook. Instead, fn must notify the script so that the script can stop.
+func (l *late) onDisconnect(fn func()) {
 	if l.begun() {
 		return
 	}
@@ -93,7 +94,8 @@ func (l *late) end() {
 	}
 }
 
-// leave hands a settled call over to [Scope.Linger] if it has background work, and reports whether it did.
+// leave is called when a hook has settled. If the hook has background work and has not exceeded a limit, leave saves
+// the call for [Scope.Linger] and returns true.
 func (l *late) leave(r *js.Run, err error) bool {
 	if l == nil || len(l.promises) == 0 {
 		return false

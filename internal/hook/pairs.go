@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// pairs holds query parameters in order. Those that a script does not touch keep the client's exact bytes, even if
-// they are malformed.
+// pairs holds query parameters in order. A parameter that no script modifies is forwarded exactly as the client sent
+// it, even if it is malformed.
 type pairs struct {
 	list  []pair
 	write func(rawQuery string) // receives the query string after each change; may be nil
@@ -17,7 +17,9 @@ type pairs struct {
 type pair struct {
 	name, value string
 	raw         string
-	bad         bool // raw is malformed: hidden from scripts, but forwarded unless its name is set or deleted
+	// bad is true if the parameter is malformed. Scripts cannot see such a parameter. It is still forwarded, unless a
+	// script sets or deletes a parameter of the same name.
+	bad bool
 }
 
 func parsePairs(query string) []pair {

@@ -64,8 +64,8 @@ func (v *requestView) Get(key string) goja.Value {
 	return f.requestBag.get(f, &f.s.bags().request, key)
 }
 
-// Set implements goja.DynamicObject: method, path, host, query and body change
-// the request, unknown properties are kept for later hooks.
+// Set implements goja.DynamicObject. Setting "method", "path", "host", "query" or "body" changes the request. Unknown
+// properties are kept for later hooks.
 func (v *requestView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
 	f.Check()
@@ -119,11 +119,12 @@ func (f *frame) methodArg(v goja.Value) string {
 	return method
 }
 
-// setPath sets the decoded path, the form in which scripts read it. Unchanged parts keep the client's original
-// escaping.
+// setPath sets the request path. The argument is URL-decoded, like the path that scripts read. Unchanged parts of the
+// path keep the client's original escaping.
 func (f *frame) setPath(path string) {
 	u := f.s.r.URL
-	// Ignores characters already in the path, which the client may have sent escaped.
+	// added reports whether the new path introduces any of the given characters. Characters that the old path already
+	// contains do not count, because the client may have sent them escaped.
 	added := func(characters string) bool {
 		return strings.ContainsFunc(path, func(r rune) bool { return strings.ContainsRune(characters, r) && !strings.ContainsRune(u.Path, r) })
 	}
@@ -185,8 +186,9 @@ func (c *vmCache) requestFunction() goja.Value {
 	return fn
 }
 
-// requestFields returns the proxy in the prototype chain of ctx.request. A dynamic object would not work, because it
-// does not see assignments to objects that inherit from it.
+// requestFields returns a Proxy that forwards property accesses on ctx.request to the current request. The Proxy is
+// placed in the prototype chain of ctx.request. A goja.DynamicObject would not work there, because it does not
+// intercept assignments to objects that inherit from it.
 func (c *vmCache) requestFields(functions *goja.Object) goja.Proxy {
 	return c.rt.NewProxy(c.rt.CreateObject(functions), &goja.ProxyTrapConfig{
 		Get: func(target *goja.Object, key string, _ goja.Value) goja.Value {

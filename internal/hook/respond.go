@@ -111,7 +111,7 @@ func (f *frame) pump(r *js.Run) error {
 func (f *frame) piece(a *fetch.Answer, data []byte) error {
 	if !f.s.wrote && f.late != nil && f.late.cancel != nil {
 		settle := js.Subscribe(f.vm)
-		f.late.whenGone(func() { settle(func() { a.Cancel(f.vm) }) })
+		f.late.onDisconnect(func() { settle(func() { a.Cancel(f.vm) }) })
 	}
 	f.s.beginStream(a)
 	var err error

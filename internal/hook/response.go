@@ -229,7 +229,8 @@ var responseMethods = map[string]method{
 	"getCookies": {Arity: 0, Call: getCookies},
 }
 
-// redirectArgs returns the redirect target and, if status is not nil, stores the optional status argument in it.
+// redirectArgs parses the arguments of a redirect call and returns the target URL. If the script passed a status code
+// and status is not nil, the code is stored in *status.
 func redirectArgs(f *frame, what string, call goja.FunctionCall, status *int) string {
 	target, chosen := call.Argument(0), call.Argument(1)
 	if goja.IsNumber(target) && goja.IsString(chosen) { // also accept redirect(status, url), as other frameworks do

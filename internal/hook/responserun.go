@@ -31,15 +31,15 @@ func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response) *ResponseR
 	return &ResponseRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.context(), f.upstream())}
 }
 
-// Keep preserves response headers that did not come from the upstream. If the hook returns a replacement Response,
-// restore adds them back; headers of that Response take precedence.
+// Keep registers a function that restores the response headers that did not come from the upstream. The function is
+// called if the hook returns a replacement Response. The headers of that Response take precedence.
 func (r *ResponseRun) Keep(restore func(http.Header)) { r.up.keep = restore }
 
 // Wait runs the hook until it settles or waits for the body.
 func (r *ResponseRun) Wait() { r.run.WaitUntil(r.WantsBody) }
 
-// Resume runs the hook as far as it can without blocking, and reports whether it has settled, which includes timing
-// out.
+// Resume runs the hook as far as possible without blocking, and reports whether the hook has settled. A hook that has
+// timed out counts as settled.
 func (r *ResponseRun) Resume() bool { return r.run.Resume() }
 
 // Done reports whether the hook has settled.

@@ -46,7 +46,8 @@ func (s *Scope) send(a *fetch.Answer) error {
 	defer func() { _ = a.Body.Close() }() // Read reports the errors that matter
 	duplex := s.upload.pending() && !a.Buffered()
 	if duplex && a.Echoes() {
-		// Trigger 100 Continue, which must precede the header; the next read returns any error again.
+		// An empty read makes net/http send 100 Continue, which must precede the response header. An error can be
+		// ignored here, because the next read returns it again.
 		_, _ = s.upload.Read(nil)
 	}
 	s.writeHead(a.Status, a.Size)

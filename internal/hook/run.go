@@ -73,8 +73,8 @@ func (s *Scope) ResponseModifier(vm *js.VM, resp *http.Response) error {
 	return s.StartResponseModifier(vm, resp).Finish()
 }
 
-// settle sends an empty response if the script has not responded, using the status that the script set or else
-// fallback. If both are 0, it sends nothing. It reports whether the request now has a response.
+// settle sends an empty response if the script has not responded. It uses the status that the script set, or else the
+// fallback status. If both are 0, it sends nothing. It reports whether the request now has a response.
 func (s *Scope) settle(fallback int) (answered bool) {
 	switch {
 	case s.wrote:
@@ -92,8 +92,8 @@ func (s *Scope) call(vm *js.VM, hook int, result func(*frame, goja.Value) error)
 	return s.run(f, hook, result, f.context())
 }
 
-// run runs a hook to completion and passes its return value to result. It skips result for values that the hook's
-// caller would ignore.
+// run runs a hook to completion and passes the hook's return value to the result callback. The callback is skipped if
+// the value would be ignored anyway.
 func (s *Scope) run(f *frame, hook int, result func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook, s.unsent = hook, false
 	ctx := f.enter(s.info.Late)

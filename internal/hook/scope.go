@@ -76,7 +76,8 @@ func (s *Scope) ID() string {
 	return s.info.State.id
 }
 
-// writeHeader sends the response header once, with the status that the script set or else fallback.
+// writeHeader sends the response header, unless it has been sent already. It uses the status that the script set, or
+// else the fallback status.
 func (s *Scope) writeHeader(fallback int) {
 	if s.wrote {
 		return

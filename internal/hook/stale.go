@@ -5,28 +5,28 @@ import (
 	"slices"
 )
 
-// aboutBody lists the headers that become stale when a script replaces the body. Even weak validators do: they promise
-// that a cached copy is equivalent, but the script may generate a different body for each client.
-var aboutBody = [...]string{
+// bodyHeaderNames lists the headers that become stale when a script replaces the body. This includes weak validators.
+// They promise that a cached copy is equivalent, but the script may generate a different body for each client.
+var bodyHeaderNames = [...]string{
 	"Etag", "Last-Modified", "Content-Range", "Accept-Ranges", "Content-Md5", "Digest", "Content-Digest", "Repr-Digest",
 }
 
-// bodyFacts holds the original values of the headers that describe a response body.
-type bodyFacts struct {
+// bodyHeaders holds the original values of the headers that describe a response body.
+type bodyHeaders struct {
 	length []string
-	about  [len(aboutBody)][]string
+	about  [len(bodyHeaderNames)][]string
 }
 
-func factsOf(h http.Header) bodyFacts {
-	facts := bodyFacts{length: h["Content-Length"]}
-	for i, name := range aboutBody {
+func bodyHeadersOf(h http.Header) bodyHeaders {
+	facts := bodyHeaders{length: h["Content-Length"]}
+	for i, name := range bodyHeaderNames {
 		facts.about[i] = h[name]
 	}
 	return facts
 }
 
-// keepLength reverts a script's change to Content-Length, for an unchanged body.
-func (b *bodyFacts) keepLength(h http.Header) {
+// keepLength restores the original Content-Length, in case a script changed the header without replacing the body.
+func (b *bodyHeaders) keepLength(h http.Header) {
 	if b.length == nil {
 		delete(h, "Content-Length")
 	} else {
@@ -35,8 +35,8 @@ func (b *bodyFacts) keepLength(h http.Header) {
 }
 
 // dropStale removes the headers that describe the original body, except those that a script has changed.
-func (b *bodyFacts) dropStale(h http.Header) {
-	for i, name := range aboutBody {
+func (b *bodyHeaders) dropStale(h http.Header) {
+	for i, name := range bodyHeaderNames {
 		if said := b.about[i]; len(said) > 0 && slices.Equal(said, h[name]) {
 			delete(h, name)
 		}

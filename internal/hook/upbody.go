@@ -18,18 +18,18 @@ type upstream struct {
 	resp *http.Response
 	// src is the original body, or nil if the caller delivers the body separately.
 	src io.ReadCloser
-	// status and encoding are those of the original response.
+	// status and encoding hold the values from the upstream's original response.
 	status   int
 	encoding []string // Content-Encoding
-	facts    bodyFacts
+	facts    bodyHeaders
 	keep     func(http.Header) // see ResponseRun.Keep; may be nil
 	limit    int64
 
-	load    *load        // the read of src; nil until a script needs the body
-	waiters []func()     // run on the VM's loop when load is done
+	load    *load        // the result of reading src; nil until a script needs the body
+	waiters []func()     // called on the VM's event loop once the body is loaded
 	deliver func(func()) // resumes the hook that is waiting for Deliver
 	decoded []byte
-	plain   bool // true once decoded is set
+	plain   bool // whether the decoded field is valid
 
 	written []byte        // the script's replacement body
 	stream  io.ReadCloser // the replacement body, if Go streams it
@@ -46,7 +46,7 @@ type load struct {
 func newUpstream(resp *http.Response, limit int64) *upstream {
 	return &upstream{
 		resp: resp, src: resp.Body, limit: limit,
-		status: resp.StatusCode, facts: factsOf(resp.Header), encoding: resp.Header["Content-Encoding"],
+		status: resp.StatusCode, facts: bodyHeadersOf(resp.Header), encoding: resp.Header["Content-Encoding"],
 	}
 }
 
@@ -125,7 +125,7 @@ func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goj
 	}
 	up.waiters = append(up.waiters, complete)
 	if up.load != nil && len(up.waiters) > 1 {
-		return promise // the first waiter wakes all of them
+		return promise // an earlier call has already arranged to wake all waiters
 	}
 	settle := f.vm.Pending()
 	switch {
@@ -226,7 +226,9 @@ func (up *upstream) finish() {
 		up.wrote = false // there is no body to replace
 	}
 	if up.wrote {
-		if head && up.load != nil { // the replacement was derived from an empty HEAD body
+		if head && up.load != nil {
+			// The script read the empty body of a HEAD response. The length of its replacement may therefore differ
+			// from the length that a GET would get.
 			resp.ContentLength = -1
 		}
 		up.facts.dropStale(resp.Header)

@@ -16,8 +16,8 @@ import (
 const (
 	// uploadPause is how long an upload may stall before the client is assumed to be waiting for the response.
 	uploadPause = time.Second
-	// smallUpload is the size of the largest body that is kept for a second read. Bodies up to this size are also
-	// received for background work when the request was rejected.
+	// smallUpload is the maximum size of a request body that is kept so that it can be read again. A body within this
+	// size is also buffered for background work even if the hook rejected the request.
 	smallUpload = 64 << 10
 )
 
@@ -33,11 +33,11 @@ type upload struct {
 	changed sync.Cond
 	reading bool         // a read from the client is in progress
 	ahead   bytes.Buffer // bytes received from the client, but not yet returned by Read
-	err     error        // returned by Read once ahead is empty
+	err     error        // returned by Read once the buffer is drained
 	size    int64        // the Content-Length, or -1 if unknown
 	seen    []byte       // a copy of the received bytes; stops growing beyond smallUpload
 
-	// The keep method sets these fields. work is closed when the background work ends.
+	// The following fields are set by [upload.keep]. The work channel is closed when the background work ends.
 	progress chan struct{} // signaled after each read from the client
 	work     <-chan struct{}
 }
@@ -75,7 +75,7 @@ func (u *upload) receive(p []byte) int {
 	u.mu.Lock()
 	u.reading = false
 	u.changed.Broadcast()
-	if u.err != nil { // end was called during the read, so the server may have discarded bytes
+	if u.err != nil { // u.end was called during the read, so the server may have discarded bytes
 		return 0
 	}
 	if u.err = err; max(u.size, int64(len(u.seen))) <= smallUpload {
@@ -89,8 +89,8 @@ func (u *upload) receive(p []byte) int {
 	return n
 }
 
-// whole returns the recorded bytes, and reports whether they are the complete body and within smallUpload. The caller
-// holds u.mu.
+// whole returns the bytes recorded so far. It also reports whether they are the complete body, which is never the case
+// for a body larger than smallUpload. The caller holds u.mu.
 func (u *upload) whole() ([]byte, bool) {
 	n := int64(len(u.seen))
 	return u.seen, n <= smallUpload && (n == u.size || u.size < 0 && errors.Is(u.err, io.EOF))
@@ -126,8 +126,8 @@ func (u *upload) keep(call context.Context, bodies *js.Bodies, limit int64) {
 	}()
 }
 
-// await waits until keep has received the whole body or the background work has ended. If untilPause is set and the
-// client stalls for uploadPause, it returns true early. u may be nil.
+// await waits until the whole body has been buffered or the background work has ended. If untilPause is true, it also
+// stops waiting when the client sends nothing for uploadPause, and then returns true. u may be nil.
 func (u *upload) await(untilPause bool) (paused bool) {
 	for u.pending() && u.work != nil {
 		var pause <-chan time.Time

@@ -12,8 +12,8 @@ type (
 	members = native.Members[*vmCache]
 )
 
-// vmCache holds what the views of all requests on one VM share: the native functions behind their methods, each
-// created on first use.
+// vmCache holds the native functions that implement the methods of ctx, request and the other views. Each function is
+// created on first use, and is shared by all requests on the VM.
 type vmCache struct {
 	vm *js.VM
 	rt *goja.Runtime
@@ -56,8 +56,9 @@ func newVMCache(vm *js.VM) *vmCache {
 	}
 }
 
-// running returns the frame of the running hook, or nil. Code of an earlier request gets the frame only if no other
-// request has used c, so that a method which that code has saved cannot act on the wrong request.
+// running returns the frame of the running hook, or nil. A callback left over from an earlier request gets the frame
+// only if c has been used by the current request alone. Otherwise the callback could hold a method from its own
+// request, and that method would act on the wrong request.
 func (c *vmCache) running() *frame {
 	switch scope := c.vm.Scope().(type) {
 	case *frame:

@@ -35,7 +35,7 @@ func (f *frame) webRequest() *goja.Object {
 	}
 	init := fetch.RequestInit{
 		Method: httpmsg.Method(r), URL: &u, Header: r.Header, Host: r.Host, Size: r.ContentLength,
-		Leaves: f.late.whenGone,
+		Leaves: f.late.onDisconnect,
 	}
 	if httpmsg.Connects(r) {
 		init.Header = handshakeHeader(r.Header)

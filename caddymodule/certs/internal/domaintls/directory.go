@@ -182,8 +182,8 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resour
 	return nil, resource.Key{}
 }
 
-// Elsewhere finds the names that are routed outside the namespace of the domain key. It maps each such name to the
-// namespace that receives its requests. The domain's certificate is not served for these names.
+// Elsewhere finds the names whose requests are routed to a namespace other than key.Namespace. It maps each such name
+// to that other namespace. The certificate of the domain identified by key is not served for these names.
 func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]string {
 	t := d.table.Load()
 	elsewhere := map[string]string{}
@@ -195,8 +195,8 @@ func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]strin
 	return elsewhere
 }
 
-// Granted records that a domain has provided a certificate for name. It records the name itself for an exact pattern,
-// and otherwise the whole wildcard. It is idempotent.
+// Granted records that a domain has provided a certificate for name, for use by [Directory.Misdirected]. If the name
+// matched a wildcard, the record covers all names under that wildcard. Granted is idempotent.
 func (d *Directory) Granted(name string) {
 	name = canonical(name)
 	if d.seen.has(name) {

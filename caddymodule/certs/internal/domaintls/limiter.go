@@ -117,8 +117,8 @@ func NewLimiter() *Limiter {
 // Configure changes the limits and keeps the counts.
 func (l *Limiter) Configure(limits Limits) { l.limits.Store(&limits) }
 
-// Take counts an order at time now, or returns a [*LimitError]. A name counts once an hour, however many clients
-// request it, unless its order fails.
+// Take counts an order against the limits, or returns a [*LimitError] if a limit is reached. Repeated orders for a name
+// within an hour count only once, unless the earlier order has failed.
 func (l *Limiter) Take(o Order, now time.Time) error {
 	limits := l.limits.Load().of(o)
 	l.mu.Lock()

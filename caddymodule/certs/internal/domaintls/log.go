@@ -35,8 +35,8 @@ type Record struct {
 	Next time.Time
 }
 
-// Log keeps a record for each name, and for each wider scope that an issuer has rejected. It is safe for concurrent
-// use.
+// Log tracks the issuance state of each name. It also tracks failures that apply to a group of names; see [Scopes]. It
+// is safe for concurrent use.
 type Log struct {
 	mu      sync.RWMutex
 	records map[string]Record
@@ -152,8 +152,8 @@ func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
 	return record
 }
 
-// Learn adopts a failure record from storage, unless the log has an equally recent failure for name. The record may
-// come from another node, or from before a restart.
+// Learn adds a failure record from storage if it is newer than the last known failure for name. The record may come
+// from another node, or from before a restart.
 func (l *Log) Learn(name string, other Record) {
 	l.change(name, func(r *Record) {
 		if other.Failed.After(r.Failed) {
@@ -183,8 +183,8 @@ func (l *Log) Reconsider() {
 	}
 }
 
-// Waits reports whether name, or a scope that contains it, is in backoff, and returns the record of that failure. A
-// newer version of the domain, or different issuers, may be tried immediately.
+// Waits reports whether issuance for name is in backoff, and returns the failure that caused the backoff. It checks all
+// [Scopes] of the name. A backoff no longer applies once the domain or the issuers have changed.
 func (l *Log) Waits(name string, now time.Time, version uint64, issuers string) (Record, bool) {
 	for _, scope := range Scopes(name) {
 		r, _ := l.Get(scope)

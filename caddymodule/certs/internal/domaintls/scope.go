@@ -15,8 +15,8 @@ const RateLimited = "urn:ietf:params:acme:error:rateLimited"
 // everything is the scope of all names.
 const everything = "*"
 
-// Scopes returns the scopes at which an issuer may have rejected name, narrowest first: the name, its registered
-// domain (written *.example.com), and all names.
+// Scopes returns the groups of names that an issuer's rejection of name may apply to. From narrowest to widest, they
+// are the name itself, its registered domain (written *.example.com), and all names.
 func Scopes(name string) []string {
 	if registered := registeredDomain(name); registered != "" {
 		return []string{name, "*." + registered, everything}
@@ -40,16 +40,16 @@ func registeredDomain(name string) string {
 	return registered
 }
 
-// ScopeOf infers from an ACME problem which scope of name the issuer has rejected. Only a rate limit can cover more
-// than the name. The only clue is the wording of Let's Encrypt's messages; any other wording is taken to mean the
-// registered domain.
+// ScopeOf determines which of the [Scopes] of name an ACME problem applies to. Only rate limits can apply to more than
+// one name. ACME has no field for the scope, so it is inferred from the wording of Let's Encrypt's messages. An
+// unrecognized rate limit is assumed to apply to the registered domain.
 func ScopeOf(name, kind, problem string) string {
 	if kind != RateLimited {
 		return name
 	}
 	scopes, text := Scopes(name), strings.ToLower(problem)
 	switch {
-	case strings.Contains(text, "from this "): // "from this account", or the same with an IP address or subnet
+	case strings.Contains(text, "from this "): // the limit is per account, IP address or subnet
 		return everything
 	case strings.Contains(text, "exact set"), strings.Contains(text, "failed authorizations"):
 		return name

@@ -106,7 +106,8 @@ type ruling struct {
 	allows bool
 }
 
-// decide records a domain's ruling for a pattern. It replaces an earlier ruling only to turn a denial into permission.
+// decide records whether a domain allows issuance for a pattern. If several domains have the same pattern, the first
+// one that allows issuance wins.
 func decide(rulings map[string]ruling, text string, e *entry, allows bool) {
 	if before, ok := rulings[text]; !ok || allows && !before.allows {
 		rulings[text] = ruling{e, allows}
@@ -156,8 +157,8 @@ func (t *table) ruling(name string) (r ruling, ok bool) {
 	return ruling{}, false
 }
 
-// pattern returns the pattern under which name gets its certificate: the name itself, or the suffix after the * of
-// its wildcard. ok is false if no domain matches.
+// pattern returns the pattern through which name gets its certificate. For an exact match, this is the name itself. For
+// a wildcard, it is the suffix after the *. ok is false if no domain matches.
 func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
 	r, ok := t.ruling(name)
 	if e := t.own(name, now); e != nil {
@@ -212,7 +213,7 @@ func (t *table) pick(candidates []*entry, name string, now time.Time) (first *en
 	return first, false
 }
 
-// routes reports whether requests for a name are routed in the namespace of a domain.
+// routes reports whether requests for name are routed to the namespace of domain e.
 func (t *table) routes(e *entry, name string) bool {
 	owner := t.owner(name)
 	return owner != nil && owner.Namespace == e.res.Namespace
