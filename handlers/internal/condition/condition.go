@@ -93,6 +93,18 @@ func forbiddenPlaceholder(name string) error {
 	return fmt.Errorf("the placeholder %s cannot be used here; request placeholders such as {method} and {header.X-Tenant} can", name)
 }
 
+// plainSyntax replaces the jargon of CEL's parser.
+var plainSyntax = strings.NewReplacer(
+	"Syntax error: ", "",
+	"extraneous input", "unexpected",
+	"mismatched input", "unexpected",
+	"no viable alternative at input", "unexpected",
+	"token recognition error at:", "cannot read",
+	" expecting <EOF>", " in place of an operator such as && or ||",
+	" at '<EOF>'", "",
+	"'<EOF>'", "end",
+)
+
 // syntaxError locates an error in the source, by parsing it with an identifier of the same length for each placeholder.
 func syntaxError(env *cel.Env, source string) error {
 	_, issues := env.Parse(options.PlaceholderName.ReplaceAllStringFunc(source, func(name string) string { return strings.Repeat("_", len(name)) }))
@@ -101,7 +113,7 @@ func syntaxError(env *cel.Env, source string) error {
 	}
 	first := issues.Errors()[0]
 	problem, _, _ := strings.Cut(first.Message, " expecting {") // a list of all tokens
-	return fmt.Errorf("%s, at character %d", strings.TrimPrefix(problem, "Syntax error: "), first.Location.Column()+1)
+	return fmt.Errorf("%s, at character %d", plainSyntax.Replace(problem), first.Location.Column()+1)
 }
 
 // inspect rejects a node that could read more than the request, and records what it reads.

@@ -127,8 +127,11 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 		}
 		m.share = share / 100
 	}
-	if m.MaxBody < 0 || m.Concurrency < 0 {
-		return errors.New("max_body and concurrency must not be negative")
+	if m.MaxBody < 0 {
+		return errors.New("max_body must not be negative")
+	}
+	if m.Concurrency < 0 {
+		return errors.New("concurrency must not be negative")
 	}
 	m.MaxBody = cmp.Or(m.MaxBody, defaultMirrorBody)
 	m.Concurrency = cmp.Or(m.Concurrency, defaultMirrorCount)

@@ -147,7 +147,7 @@ func (l *RateLimit) prepareWindow() (err error) {
 		return fmt.Errorf("window must be from 1s to 31d, not %s", window)
 	case l.Timezone != "":
 		return policy.OptionError("timezone", "needs the window day, week or month: a duration is a sliding window")
-	case l.Burst < 0 || l.Burst > l.Limit:
+	case l.Burst < 0 || l.Burst > max(l.Limit, 0): // a negative limit has its own error
 		return fmt.Errorf("burst must be from 1 to the limit, not %d", l.Burst)
 	}
 	return nil
