@@ -82,6 +82,7 @@ func TestConsole(t *testing.T) {
 		{"integers", c.Site, consoleIntegers},
 		{"commands", c.Site, consoleCommands},
 		{"options", c.Site, consoleOptions},
+		{"error places", c.Site, consoleErrorPlaces},
 		{"map values", c.Site, consoleMapValues},
 		{"new resources", c.Site, consoleNewResources},
 		{"switcher", c.Site, consoleSwitcher},

@@ -51,7 +51,36 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	p.choose("select.add", "auth")
 	p.choose("[data-at='auth.any']", "jwt")
 	p.errorAt("jwt.issuer", "Issuer, jwks, key or secret is required")
-	p.await(`!document.querySelector("[data-at='jwt.shared_secret']")`)
+	p.await(`!document.querySelector("[data-at='jwt.shared_secret']") && !/on a site/i.test(document.querySelector(".form").textContent)`)
+	p.press("button", "Discard")
+}
+
+// An error marks the input that holds the rejected value, however the server names its place.
+func consoleErrorPlaces(t *testing.T, c *harness.Caddy, p page) {
+	put(t, c, "service/default/places", `{"urls": ["http://127.0.0.1:1"], "use": [
+		{"cors": {"origins": "https://a.example"}}, {"ip": {"deny": "10.0.0.1"}},
+		{"rate-limit": {"limit": 5, "window": "1m", "plans": {"gold plus": 9}}},
+		{"validate": {"content": {"text/csv": true}}}, {"mirror": {"to": "http://127.0.0.1:1", "concurrency": 1}}]}`)
+	p.show("#/service/default/places")
+	for _, policy := range []string{"cors", "ip", "rate-limit", "validate", "mirror"} {
+		p.press(".policies summary b", policy)
+	}
+	for _, tt := range []struct{ field, bad, good, want string }{
+		{"requestTimeout", "30", "30s", `"30" must be a duration with a unit`},
+		{"cors.origins[1]", "b.example", "https://b.example", `"b.example" must be a scheme and a host`},
+		{"ip.deny[1]", "office", "10.0.0.2", `"office" must be an address`},
+		{"rate-limit.limit", "-1", "5", "Limit "},
+		{"rate-limit.plans.gold plus", "-1", "9", "gold plus must be from 1"},
+		{"validate.content.text/csv", "{}", "true", "text/csv must be true"},
+		{"mirror.concurrency", "-1", "1", "Concurrency must not be negative"},
+	} {
+		p.replace(tt.field, tt.bad)
+		p.errorAt(tt.field, tt.want)
+		p.do(chromedp.Focus(".preview-body"))
+		p.press(".problems button", "Go to the error")
+		want(t, p.run(`String(document.activeElement.dataset.at)`), tt.field)
+		p.replace(tt.field, tt.good)
+	}
 	p.press("button", "Discard")
 }
 
@@ -79,7 +108,10 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	p.show("#/namespace/+/default/name=fair")
 	create("namespace")
 	want(t, get(t, c, "namespace/fair"), `"strictPaths":true`)
-	p.show("#/module/+/fair/name=starter")
+	p.show("#/module/+/fair")
+	p.press("button", "Run")
+	p.see(".answer-body", "hello")
+	p.replace("name", "starter")
 	create("module")
 	p.see(".head .docs[href$='/modules.md']", "Docs")
 	put(t, c, "secret/fair/upstream", `{"data": "0123456789"}`)
@@ -107,6 +139,8 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	p.choose(".switcher", "fair")
 	p.show("#/route")
 	p.texts(".row :is(.badge, .number)", "Guarded|1|0 %|Guarded|1|100 %|Public|0|–")
+	p.see(".row", "key-auth, rate-limit")
+	p.await(`[...document.querySelectorAll(".row > :is(.number, :has(.badge))")].every((e) => e.clientWidth && e.scrollWidth <= e.clientWidth)`)
 	p.show("#/consumer")
 	p.see(".row .usage", "1 of 9 requests per")
 	p.show("#/key")

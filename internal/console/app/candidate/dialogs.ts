@@ -62,7 +62,7 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
     field("canary", "Steps, in % of clients", shares.map(points).join(", "), "In ascending order. The change is promoted after the last one."),
     field("step", "Duration of each step", step ?? "", "Empty: stay at one share until you promote."),
     field("minRequests", "Minimum requests", running?.schedule?.minRequests ?? 20, "Before the automatic promotion."),
-    field("maxErrors", "Allowed rise of errors", running ? points(running.maxErrors ?? 0) : 1, "In percentage points. More aborts the canary."),
+    field("maxErrors", "Allowed rise of server errors", running ? points(running.maxErrors ?? 0) : 1, "In percentage points. More aborts the canary."),
     field("max4xx", "Allowed rise of 4xx", running?.max4xx === undefined ? "" : points(running.max4xx), "Empty: no limit, as for a new guard."),
   );
   const query = () => {

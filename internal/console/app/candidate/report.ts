@@ -166,7 +166,7 @@ function canaryVerdict(r: Report): Verdict {
       text: compare("rejected", "got a 4xx status"),
       detail: detail ?? (r.max4xx === undefined ? "This canary has no limit for 4xx responses" : undefined),
     };
-  if (failing || r.doubt) return { tone: severe ? "bad" : "warn", label: "More errors", text, detail };
+  if (failing || r.doubt) return { tone: severe ? "bad" : "warn", label: "More server errors", text, detail };
   if (rate(canary, "failures") > 0.5) return { tone: "warn", label: "Most requests fail", text };
   if (r.missing.length) return { tone: "warn", label: "Incomplete", text, detail: "Some nodes have not reported" };
   if (canary.requests < (r.schedule?.minRequests ?? 20)) return { tone: "muted", label: "Too few requests", text };

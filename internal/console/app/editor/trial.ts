@@ -104,6 +104,7 @@ export class Trial {
   /** Fills in a request that a route of the module takes. */
   private async suggest() {
     const { name, namespace } = this.module();
+    if (!name) return;
     const routes = await list("route", String(namespace ?? "default")).catch(() => []);
     const route = routes.find(
       (r) =>
@@ -130,7 +131,7 @@ export class Trial {
         body: this.body.value,
       };
       const body = {
-        module: this.module(),
+        module: { name: "untitled", ...this.module() },
         request,
         upstream: this.upstream.value,
         skipGuards: this.skipGuards.checked,

@@ -2,6 +2,7 @@ import type { FieldError } from "../shared/api.ts";
 import { fill, h } from "../shared/dom.ts";
 import { type Field, type Kind, labelOf, type Resource } from "../shared/registry.ts";
 import { credentialForm } from "./credential.ts";
+import { locate, placeOf } from "./errors.ts";
 import { type Control, plainControl, Unreadable } from "./fields.ts";
 import { methodPicker } from "./methods.ts";
 import { reveal } from "./optional.ts";
@@ -113,19 +114,20 @@ export class Form {
       control.show(rest.filter((m) => m.field === field.name));
       rest = rest.filter((m) => m.field !== field.name);
     }
-    return rest.filter((mistake) => !this.mark(this.narrow(mistake)));
+    return rest.filter((mistake) => !this.mark(mistake));
   }
 
-  /** Moves an error of a policy to the option that it begins with, as in "is invalid: limit is required". */
-  private narrow(error: FieldError): FieldError {
-    const [, name, problem] = /^(?:is invalid)?: ([^\s:,]+) ?([^]*)/.exec(error.problem) ?? [];
-    const field = `${error.field}.${name}`,
-      place = name && this.find(field);
-    return place && placeOf(place).startsWith(`${error.field}.`) ? this.narrow({ field, problem: problem! }) : error;
+  /** Puts the cursor into the first input with an error. */
+  focusError() {
+    const place = this.element.querySelector<HTMLElement>("[aria-invalid=true]");
+    if (!place) return;
+    reveal(place);
+    place.scrollIntoView({ block: "center" });
+    (place.querySelector<HTMLElement>("summary, input") ?? place).focus();
   }
 
   private mark(error: FieldError): boolean {
-    const place = this.find(error.field);
+    const { place, text } = locate(this.element, error) ?? {};
     const help = place?.closest(".field, .policies > li")?.querySelector(":scope > :is(.below, details) > .help");
     if (!place || !help) return false;
     place.setAttribute("aria-invalid", "true");
@@ -133,35 +135,15 @@ export class Form {
       this.helps.set(help, [...help.childNodes]);
       fill(help);
     }
-    const text = subject(error, place) + (/^[:,]/.test(error.problem) ? "" : " ") + error.problem;
     help.append(h("span", { class: "bad" }, text), " ");
     reveal(help);
     return true;
-  }
-
-  /** The smallest part of the form that has a path such as `use[0].cors.origins[1]`. */
-  private find(path: string): Element | undefined {
-    const wanted = path.replaceAll(/\["([^"]*)"\]/g, ".$1");
-    let best: Element | undefined,
-      length = 0;
-    for (const element of this.element.querySelectorAll("[data-at]")) {
-      const at = placeOf(element);
-      if (at === `${wanted}[0]` && element.matches("input")) return element; // the first input of a list stands for all
-      if (at.length > length && wanted.startsWith(at) && /^$|^[.[]/.test(wanted.slice(at.length)))
-        [best, length] = [element, at.length];
-    }
-    return best;
   }
 }
 
 /** Whether an error says where in a form something cannot be read. */
 export function mistakeOf(error: unknown): FieldError | undefined {
   return error instanceof Unreadable ? { field: placeOf(error.input), problem: error.message } : undefined;
-}
-
-function placeOf(element: Element): string {
-  const outer = element.parentElement?.closest("[data-at]");
-  return (outer ? placeOf(outer) + "." : "") + element.getAttribute("data-at");
 }
 
 /** `resource` is what the form says now. */
@@ -172,11 +154,4 @@ function controlOf(field: Field, value: unknown, changed: () => void, resource: 
   if (field.name === "proxy") return proxyForm(field, value, changed);
   if (field.type === "bytes") return sourceEditor(field.name, value as string | undefined, changed, resource);
   return plainControl(field, field.name, value, changed);
-}
-
-/** What an error is about: the rejected value, a part of a field's JSON, or the field as its label calls it. */
-function subject({ field, value }: FieldError, place: Element): string {
-  if (value) return JSON.stringify(value);
-  const inside = field.slice(placeOf(place).length).replace(/^\./, "");
-  return inside || place.getAttribute("data-subject") || (place.closest(".field")?.querySelector(".name")?.textContent ?? field);
 }

@@ -16,6 +16,13 @@ const hints: Record<string, [string, string]> = {
   "validate.styles": ["Field", '{"explode": false}'],
 };
 
+/** The help of an option, without what applies only to sites or to JSON. */
+export function helpOf(option: Option, at: string): string {
+  if (at === "auth.any") return "The methods, in the order in which they are tried.";
+  const help = option.help.replaceAll(/ (?:On a site|Only for resources|Not for sites)\b.*?\.(?= |$)/g, "");
+  return help + (option.default ? ` Default: ${option.default}.` : "");
+}
+
 /** The control that fits the type of an option, which is given in words. */
 export function optionControl(option: Option, at: string, value: unknown, changed: () => void): Control {
   const on = option.default === "true";
@@ -47,7 +54,7 @@ export function optionControl(option: Option, at: string, value: unknown, change
         type: "string",
         default: undefined,
         quiet: /\bPEM\b/.test(option.help),
-        refers: option.name === "secret" ? "secret" : undefined,
+        refers: ["secret", "service"].find((kind) => kind === option.name),
       },
       at,
       value,

@@ -6,7 +6,7 @@ import { policyOf, type Step } from "../shared/use.ts";
 import { area } from "./area.ts";
 import { check, type Control, json, line } from "./fields.ts";
 import { type Entry, onDemand } from "./optional.ts";
-import { optionControl } from "./options.ts";
+import { helpOf, optionControl } from "./options.ts";
 import { prose } from "./row.ts";
 import { sortable } from "./sortable.ts";
 import { same, scalar } from "./values.ts";
@@ -183,7 +183,7 @@ function policyForm(name: string, policy: Policy | undefined, value: unknown, ch
     const at = `${name}.${option.name}`,
       set = given[option.name];
     return {
-      option: { ...option, help: option.help + (option.default ? ` Default: ${option.default}.` : "") },
+      option: { ...option, help: helpOf(option, at) },
       control:
         at === "auth.any" ? policyList(at, set, changed, ["key-auth", "jwt"]) : optionControl(option, at, set, changed),
       shown: option.required || set !== undefined || (usual.includes(at) && !Object.keys(given).length),

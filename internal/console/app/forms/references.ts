@@ -42,7 +42,7 @@ export function finishCreating(created: Resource): boolean {
 
 /** Suggests the names in the form's namespace whenever a field that refers to other resources gets the focus. */
 export function suggestNames(form: HTMLFormElement, kind: Kind, namespace: () => string) {
-  const referred = new Set(kind.fields.flatMap((f) => (f.name === "use" ? ["module", "secret"] : (f.refers ?? []))));
+  const referred = new Set(kind.fields.flatMap((f) => (f.name === "use" ? ["module", "secret", "service"] : (f.refers ?? []))));
   for (const other of referred) {
     const names = h("datalist", { id: `names-${other}` });
     form.append(names);

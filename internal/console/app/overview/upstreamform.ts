@@ -86,7 +86,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       `Creates a service and a route in the namespace ${namespace}. The route is public until you add a policy.`,
       isEverywhere() && " If it is the first, the namespace gets denyByDefault and strictPaths.",
     ),
-    labelled("Upstream URL", url, `The address of your API, as the gateway reaches it. It has ${presets.service!.requestTimeout} to respond.`),
+    labelled("Upstream URL", url, `The address of your API, as the gateway reaches it. Requests time out after ${presets.service!.requestTimeout}.`),
     labelled("Path prefix", prefix, "It is removed before a request is proxied."),
     labelled("Name", name, "For the service and the route."),
     error,

@@ -24,7 +24,7 @@ const levels = {
     text: "Requests that meet no condition skip the guards:",
   },
   guarded: { label: "Guarded", tone: "good", text: "Requests must pass" },
-  bypassable: { label: "Bypassable", tone: "bad", text: "Only requests with the exact path must pass" },
+  bypassable: { label: "Bypassable", tone: "bad", text: "Requests that match this route must pass" },
   denied: { label: "Denied", tone: "bad", text: "All requests get 403 from denyByDefault." },
 } as const;
 

@@ -1,5 +1,5 @@
 import { badge, type Card } from "../shared/card.ts";
-import type { Child } from "../shared/dom.ts";
+import { type Child, h } from "../shared/dom.ts";
 import { ago, date } from "../shared/format.ts";
 import { type Merged, type Query, stats } from "../shared/metrics.ts";
 import type { Kind, Resource } from "../shared/registry.ts";
@@ -36,7 +36,7 @@ export function keysCard(kind: Kind, consumer: Resource, action: Child): Card {
     prepare: async () => (lastUse = (await lastUses(query, AbortSignal.timeout(30_000), "used ")).of),
     describe: ({ resource: key }) =>
       isExpired(key)
-        ? badge(`Expired, ${lastUse(key)}`, "bad")
+        ? h("span", {}, badge("Expired", "bad"), " ", lastUse(key))
         : lastUse(key) + (key.expiresAt ? ` · expires ${date(key.expiresAt as string)}` : ""),
   });
 }

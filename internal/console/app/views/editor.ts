@@ -184,6 +184,8 @@ export class Editor {
       this.problems,
       ...text,
       ...this.form.show(errors).map((m) => h("p", {}, `${m.field} ${m.problem}.`)),
+      !!this.form.element.querySelector("[aria-invalid=true]") &&
+        button("Go to the error", () => this.form.focusError(), { class: "link" }),
     );
   }
 

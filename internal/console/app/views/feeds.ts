@@ -15,6 +15,8 @@ export interface Feed {
   note?: string;
   /** It loads only the data of the visible rows. */
   perRow?: boolean;
+  /** Drops the data that is not polled. */
+  reset?(): void;
   /** Returns the nodes that did not respond. */
   load(signal: AbortSignal, visible: Resource[]): Promise<string[]>;
 }
@@ -38,15 +40,16 @@ const id = (r: { namespace?: unknown; name?: unknown } | Resource) => `${r.names
 const muted = (text: string) => h("span", { class: "muted" }, text);
 
 /** A column that the filter does not search. */
-function figure(label: string, width: number, render: Column["render"]): Column {
-  return { label, width, render, text: () => "" };
+function figure(label: string, width: number, minWidth: number, render: Column["render"]): Column {
+  return { label, width, minWidth, render, text: () => "" };
 }
 
 function access(): Feed {
   let routes: Map<string, Endpoint[]> | undefined;
   const level = (r: Resource) => (routes?.has(id(r)) ? levelOf(routes.get(id(r))!) : undefined);
   return {
-    columns: [{ label: "Access", width: 1.25, text: (r) => level(r) ?? "", render: (r) => level(r) && accessBadge(level(r)!) }],
+    columns: [{ label: "Access", width: 0, minWidth: 104, text: (r) => level(r) ?? "", render: (r) => level(r) && accessBadge(level(r)!) }],
+    reset: () => (routes = undefined),
     async load() {
       if (routes) return []; // it changes only with the resources
       const all = await endpoints(scope());
@@ -61,12 +64,16 @@ function access(): Feed {
   };
 }
 
+/** The most rows that a ranking of the API has. */
+const maxRanked = 1000;
+const short = (n: number) => (n < 100_000 ? amount(n) : n.toLocaleString("en", { notation: "compact" }));
+
 function traffic(path: string, label: string): Feed {
   let busiest = new Map<string, Counts>(),
     others = "";
   const requests = (r: Resource) => {
     const counts = busiest.get(id(r));
-    return counts ? h("span", {}, amount(counts.requests)) : muted(others);
+    return counts ? h("span", { title: amount(counts.requests) }, short(counts.requests)) : muted(others);
   };
   const failed = (r: Resource) => {
     const counts = busiest.get(id(r));
@@ -79,13 +86,13 @@ function traffic(path: string, label: string): Feed {
     );
   };
   return {
-    columns: [figure(label, 0.8, requests), figure("Errors", 0.7, failed)].map((c) => ({ ...c, numeric: true })),
-    note: `${label} and errors are those of the last hour.`,
+    columns: [figure(label, 0, 64, requests), figure("Errors", 0, 56, failed)].map((c) => ({ ...c, numeric: true })),
+    note: "Traffic is for the last hour.",
     async load(signal) {
-      const query = { since: "1h", sort: "requests", limit: "1000" };
-      const { rows, more, missing } = await stats<Ranking & { more: number }>(path, query, signal);
+      const query = { since: "1h", sort: "requests", limit: String(maxRanked) };
+      const { rows, missing } = await stats<Ranking>(path, query, signal);
       busiest = new Map(rows.map((row) => [id(row), row]));
-      others = more ? `≤ ${amount(rows.at(-1)!.requests)}` : "0";
+      others = rows.length === maxRanked ? `≤ ${short(rows.at(-1)!.requests)}` : "0";
       return missing;
     },
   };
@@ -109,7 +116,7 @@ function health(): Feed {
   };
   return {
     columns: [
-      { label: "Health", width: 1.4, text: (r) => (failing ? state(r)[0] : ""), render: (r) => failing && badge(...state(r)) },
+      { label: "Health", width: 0, minWidth: 120, text: (r) => (failing ? state(r)[0] : ""), render: (r) => failing && badge(...state(r)) },
     ],
     async load(signal) {
       const { upstreams, more, missing } = await stats<Unhealthy>("upstreams", {}, signal);
@@ -123,8 +130,8 @@ function health(): Feed {
 function usage(): Feed {
   const known = new WeakMap<Resource, Usage>();
   return {
-    columns: [figure("Usage", 3, (r) => (known.has(r) ? usageSummary(known.get(r)!) : undefined))],
-    note: "Usage is that of the fullest quota.",
+    columns: [figure("Usage", 2, 160, (r) => (known.has(r) ? usageSummary(known.get(r)!) : undefined))],
+    note: "Usage shows the fullest quota.",
     perRow: true,
     async load(signal, visible) {
       const results = await Promise.allSettled(
@@ -140,10 +147,11 @@ function keyUse(): Feed {
   let lastUse = (_: Resource) => "";
   return {
     columns: [
-      { label: "Last used", width: 1, text: (r) => lastUse(r) },
+      { label: "Last used", width: 0.3, minWidth: 112, text: (r) => lastUse(r) },
       {
         label: "Status",
-        width: 0.8,
+        width: 0.3,
+        minWidth: 80,
         text: (r) => (isExpired(r) ? "Expired" : "Valid"),
         render: (r) => (isExpired(r) ? badge("Expired", "bad") : badge("Valid", "good")),
       },

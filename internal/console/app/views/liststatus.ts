@@ -24,8 +24,14 @@ export class ListStatus {
     this.columns = this.feeds.flatMap((feed) => feed.columns);
   }
 
+  /** Is called when the resources have been loaded. */
+  reload() {
+    for (const feed of this.feeds) feed.reset?.();
+    this.start(0);
+  }
+
   /** Loads the columns after a delay, and then polls. */
-  start(delay = 0) {
+  private start(delay: number) {
     clearTimeout(this.timer);
     if (this.feeds.length && !this.closed.signal.aborted) this.timer = setTimeout(() => void this.load(), delay);
   }

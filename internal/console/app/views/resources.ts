@@ -1,7 +1,7 @@
 import { mayWrite } from "../shared/access.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { type Child, fill, h, href, link } from "../shared/dom.ts";
-import { ago, count } from "../shared/format.ts";
+import { count } from "../shared/format.ts";
 import { type Kind, keyOf, type Resource, title } from "../shared/registry.ts";
 import { Rows } from "../shared/rows.ts";
 import { scope } from "../shared/scope.ts";
@@ -57,10 +57,9 @@ export function resources(kind: Kind, path: string[]): View {
   const load = async () => {
     all = path.length > 1 ? await everyDocument(path) : await list(kind);
     columns = columnsOf(kind, all, status.columns);
-    if (columns.length < 5) columns.push({ label: "Changed", width: 1, text: (r) => ago(r.updatedAt!) });
     fill(top, all.length > 0 && grid(columns, (c) => c.label, "list-head"));
     again();
-    status.start();
+    status.reload();
   };
   const refresh = () => void load().catch((e: Error) => fill(state, e.message));
   const unsubscribe = onReconnect(refresh);
@@ -99,9 +98,9 @@ function update(row: HTMLElement, fresh: HTMLElement) {
 function grid(columns: Column[], content: (column: Column) => Child, more = ""): HTMLElement {
   const cells = columns.map((column) => {
     const child = content(column);
-    return h("span", { class: column.numeric && "number", title: typeof child === "string" && child }, child);
+    const cell = h("span", { class: column.numeric && "number", "data-from": column.from, title: typeof child === "string" && child }, child);
+    cell.style.flex = `${column.width} 0 ${column.minWidth ?? 0}px`;
+    return cell;
   });
-  const row = h("div", { class: `resource-row ${more}` }, ...cells);
-  row.style.setProperty("--columns", columns.map((c) => `minmax(0, ${c.width}fr)`).join(" "));
-  return row;
+  return h("div", { class: `resource-row ${more}` }, ...cells);
 }

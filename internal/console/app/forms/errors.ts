@@ -1,0 +1,69 @@
+import type { FieldError } from "../shared/api.ts";
+import { title } from "../shared/registry.ts";
+
+/** The path of a part of a form, such as `use[0].cors.origins[1]`. */
+export function placeOf(element: Element): string {
+  const outer = element.parentElement?.closest("[data-at]");
+  return (outer ? placeOf(outer) + "." : "") + element.getAttribute("data-at");
+}
+
+/** Finds the input that an error of the API is about, and words the error for that input. */
+export function locate(form: Element, reported: FieldError): { place: Element; text: string } | undefined {
+  const places = [...form.querySelectorAll("[data-at]")].map((element) => ({ element, at: placeOf(element) }));
+  const error = narrow(places, { ...reported, field: dotted(reported.field) });
+  const place = find(places, error.field)?.element;
+  if (!place) return undefined;
+  // An error of a list or a step often begins with the rejected value.
+  const text = detail(error.problem);
+  const holder = [...(place.closest(".field, .policies > li")?.querySelectorAll("input") ?? [])].find(
+    (input) => input.value && text?.startsWith(`${JSON.stringify(input.value.trim())} `),
+  );
+  return holder ? { place: holder, text: text! } : { place, text: sentence(error, place) };
+}
+
+interface Place {
+  element: Element;
+  at: string;
+}
+
+const dotted = (path: string) => path.replaceAll(/\["([^"]*)"\]/g, ".$1");
+
+/** What follows the colon in a problem such as "is invalid: limit is required". */
+const detail = (problem: string) => /^(?:is invalid)?: ([^]*)/.exec(problem)?.[1];
+
+/** Moves an error of a policy to the option that it begins with. A name in a map can have spaces. */
+function narrow(places: Place[], error: FieldError): FieldError {
+  const text = detail(error.problem) ?? "";
+  for (const { index } of text.matchAll(/[\s:,]/g)) {
+    const field = `${error.field}.${dotted(text.slice(0, index))}`;
+    if (find(places, field)?.at.startsWith(`${error.field}.`))
+      return narrow(places, { field, problem: text.slice(index).trimStart() });
+  }
+  return error;
+}
+
+/** The smallest part of the form that contains a path. */
+function find(places: Place[], path: string): Place | undefined {
+  let best: Place | undefined;
+  for (const place of places) {
+    const { element, at } = place;
+    if (at === `${path}[0]` && element.matches("input")) return place; // the first input of a list stands for all
+    if (at.length > (best?.at.length ?? 0) && path.startsWith(at) && /^$|^[.[]/.test(path.slice(at.length))) best = place;
+  }
+  return best;
+}
+
+function sentence(error: FieldError, place: Element): string {
+  if (error.value && error.problem.endsWith(`not found: ${error.value}`)) return title(error.problem);
+  const problem = error.problem
+    .replace(/^: "" /, "")
+    .replace("a number of nanoseconds or a duration", "a duration with a unit,"); // a form sends strings
+  return subject(error, place) + (/^[:,]/.test(problem) ? "" : " ") + problem;
+}
+
+/** What an error is about: the rejected value, a part of a field's JSON, or the field as its label calls it. */
+function subject({ field, value }: FieldError, place: Element): string {
+  if (value) return /^".*"$/.test(value) ? value : JSON.stringify(value);
+  const inside = (place.getAttribute("data-subject") ?? "") + field.slice(placeOf(place).length);
+  return inside.replace(/^\./, "") || (place.closest(".field")?.querySelector(".name")?.textContent ?? field);
+}
