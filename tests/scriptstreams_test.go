@@ -61,3 +61,38 @@ func TestCanceledStreamIsVisiblyBroken(t *testing.T) {
 		_ = res.Body.Close()
 	}
 }
+
+// A script that ignores a short body does not cost the connection, and the body is never taken for a request.
+func TestUnreadBodyKeepsConnection(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, strings.ReplaceAll(caddyfile, "timeout 2s", "timeout 1m"))
+	for name, code := range map[string]string{
+		"json":     `ctx.response().json(text.slice(2))`,
+		"send":     `ctx.response().send(text)`,
+		"writes":   `ctx.write("x"); ctx.write(text.slice(1))`,
+		"response": `return new Response(text)`,
+	} {
+		g.route(name, "", `export const requestHandler = (ctx) => {
+			const text = "x".repeat(Number(ctx.request().query.get("size"))); `+code+` }`, nil)
+		conn, err := net.Dial("tcp", strings.TrimPrefix(g.Site, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		responses := bufio.NewReader(conn)
+		for _, size := range []int{1500, 50_000, 10} {
+			for _, repeat := range []int{1, 1000} {
+				body := strings.Repeat("GET /missing HTTP/1.1\r\nHost: a\r\n\r\n", repeat)
+				fmt.Fprintf(conn, "POST /%s/?size=%d HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", name, size, len(body), body)
+				res, err := http.ReadResponse(responses, nil)
+				if err != nil {
+					t.Fatalf("%s, %d bytes: %v", name, size, err)
+				}
+				got, err := io.ReadAll(res.Body)
+				if err != nil || res.StatusCode != http.StatusOK || len(got) != size || res.Close {
+					t.Fatalf("%s, %d bytes: got status %d, %d bytes, close %t, error %v", name, size, res.StatusCode, len(got), res.Close, err)
+				}
+			}
+		}
+	}
+}

@@ -26,7 +26,7 @@ const (
 // Upload closes the connection after a response that overtakes its request.
 //
 // [http.ResponseController.EnableFullDuplex] also prevents the gap, but then net/http may take the unread rest of a body for
-// the next request.
+// the next request. Upload uses it only for a short body, which End can discard.
 type Upload struct {
 	caddyhttp.ResponseWriterWrapper
 	request  *http.Request
@@ -35,6 +35,7 @@ type Upload struct {
 	written  int
 	settled  bool
 	scripted bool
+	duplex   bool // net/http leaves the unread body to End
 }
 
 // uploadBody is the body of the request.
@@ -141,6 +142,9 @@ func (u *Upload) settle(sending, streaming bool) {
 			b.exposed.Store(true)
 			return
 		case streaming: // the client may wait for the response before it sends the rest
+			// A write of unknown length may also be the whole response, which should not cost the connection.
+			u.duplex = u.written > heldBack && http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
+			keep = u.duplex
 		default:
 			data, err := io.ReadAll(b.src)
 			b.from, keep = io.MultiReader(bytes.NewReader(data), b.src), err == nil
@@ -181,7 +185,13 @@ func (u *Upload) End() {
 	}
 	if b.mu.TryLock() {
 		defer b.mu.Unlock()
-		if !b.touched.Load() {
+		switch {
+		case b.touched.Load():
+		case u.duplex:
+			if _, err := io.Copy(io.Discard, b.src); err == nil {
+				return
+			}
+		default:
 			if u.request.Body == io.ReadCloser(b) {
 				u.request.Body = b.src
 			}
