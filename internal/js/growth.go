@@ -29,6 +29,12 @@ func (g *growth) observe(heap heapSize, running int) {
 	g.largest = min(g.largest, g.own)
 }
 
+// forgive clears the call's charge, up to the given reading. The growth still counts as memory pressure.
+func (g *growth) forgive(heap heapSize) {
+	g.observe(heap, 0)
+	g.own, g.largest = 0, 0
+}
+
 // chargeBodies charges the call for the bodies that it has read; total is their combined size so far. observe misses
 // this growth, because bodies are read while the call waits. The charge is capped at the actual growth of the heap, so
 // a call that discards its bodies is not penalized.

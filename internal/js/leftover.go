@@ -87,15 +87,19 @@ func (vm *VM) bufferUnread() {
 	vm.unread = nil
 }
 
-// survive lets the call continue if a timer of an earlier call, or its continuation, has exceeded the CPU or stack
-// limit. goja has unwound only that code. The VM is retired, because the code may have left variables inconsistent.
+// survive lets the call continue if a timer of an earlier call, or its continuation, has exceeded the CPU, stack or
+// heap limit. goja has unwound only that code. The VM is retired, because the code may have left variables inconsistent.
 func (r *Run) survive() {
 	vm, timers := r.vm, &r.vm.loop.timers
-	if !vm.foreign || !timers.resumed || vm.runaways == maxRunaways || r.err == nil || r.err.Kind != CPU && r.err.Kind != Stack {
+	if !vm.foreign || !timers.resumed || vm.runaways == maxRunaways || r.err == nil {
+		return
+	}
+	if !slices.Contains([]Kind{CPU, Stack, Heap, Busy}, r.err.Kind) || vm.Context().Err() != nil {
 		return
 	}
 	vm.log.Error("a timer that outlived its hook was stopped", zap.Error(r.err))
 	vm.slot.leave()
+	vm.slot.growth.forgive(readHeapSize())
 	vm.rt.ClearInterrupt()
 	vm.halt.Store(false)
 	vm.slot.fired, vm.exceeded, vm.dead, vm.foreign = 0, "", false, false

@@ -211,3 +211,19 @@ func TestWhatRequestsLeave(t *testing.T) {
 		})
 	}
 }
+
+// Only a response that takes too long to buffer costs the VM, and it delays the hook by no more than that time.
+func TestUnreadResponseDelay(t *testing.T) {
+	const code = `let calls = 0; export const requestHandler = async (ctx) => {
+		await fetch("http://tokens.test" + ctx.request().path); return new Response(String(++calls)) }`
+	withFakeTime(t, code, func(t *testing.T, ask askFunc, logs *observer.ObservedLogs) {
+		var got []string
+		for _, path := range []string{"/", "/events", "/"} {
+			start := time.Now()
+			got = append(got, ask(path, time.Hour), time.Since(start).String())
+		}
+		if want := "1 20ms 2 25ms 1 20ms"; strings.Join(got, " ") != want || logs.FilterMessageSnippet("large or slow response").Len() != 1 {
+			t.Errorf("got %v, want %s and one warning in %v", got, want, logs.All())
+		}
+	})
+}
