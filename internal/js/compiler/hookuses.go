@@ -1,0 +1,208 @@
+package compiler
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dop251/goja/ast"
+	"github.com/dop251/goja/file"
+	jstoken "github.com/dop251/goja/token"
+	"github.com/dop251/goja/unistring"
+)
+
+// span is a range of the bundle.
+type span struct{ from, to file.Idx }
+
+func spanOf(n ast.Node) span { return span{n.Idx0(), n.Idx1()} }
+
+func (s span) has(at file.Idx) bool { return s.from <= at && at < s.to }
+
+// hookFinder finds the definitions and uses of hook names in a bundle. It does not track scopes, because esbuild
+// appends a number to the name of each local variable that shadows another variable.
+type hookFinder struct {
+	*tree
+	hooks []string
+
+	exported, declared map[string]ast.Expression // the objects that the bundle passes to the runtime
+	own                string                    // the entry's own file
+	generated          span                      // code that the author has not written
+	ignored            map[ast.Expression]bool   // operands whose value is neither called nor passed on
+
+	definitions map[string][]span // where each variable or global is defined
+	uses        map[string][]file.Idx
+	imports     map[string][]file.Idx // x.name, which is how esbuild reads an import from a CommonJS module
+
+	classes   []span                    // the classes that enclose the current node
+	owners    map[string][]span         // the classes and objects that define a member
+	literals  map[span]bool             // the owners that are object literals
+	selfReads map[string][]file.Idx     // positions of this.name expressions, by name
+	assigned  map[unistring.String]span // the latest assignment to a member
+	objects   map[unistring.String]span // the object literal that a variable holds
+}
+
+func (f *hookFinder) relevant(name unistring.String) bool {
+	return slices.ContainsFunc(f.hooks, func(hook string) bool { return strings.HasPrefix(string(name), hook) })
+}
+
+func (f *hookFinder) record(in map[string][]span, name unistring.String, n ast.Node) {
+	if f.relevant(name) && !f.generated.has(n.Idx0()) {
+		in[string(name)] = append(in[string(name)], spanOf(n))
+	}
+}
+
+func (f *hookFinder) use(in map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
+	if f.relevant(id.Name) && !f.ignored[e] && !f.generated.has(id.Idx) {
+		in[string(id.Name)] = append(in[string(id.Name)], id.Idx)
+	}
+}
+
+func (f *hookFinder) ignore(operands ...ast.Expression) {
+	for _, e := range operands {
+		id, _ := e.(*ast.Identifier)
+		if dot, ok := e.(*ast.DotExpression); ok {
+			id = &dot.Identifier
+		}
+		if id != nil && f.relevant(id.Name) {
+			f.ignored[e] = true
+		}
+	}
+}
+
+// define records the variables of a binding or an assignment.
+func (f *hookFinder) define(target, whole ast.Node) {
+	eachBound(target, func(id *ast.Identifier) {
+		if assignment, ok := whole.(*ast.AssignExpression); ok {
+			if literal, ok := assignment.Right.(*ast.ObjectLiteral); ok {
+				f.objects[id.Name] = spanOf(literal)
+			}
+		}
+		f.ignore(id)
+		f.record(f.definitions, id.Name, whole)
+	})
+}
+
+func (f *hookFinder) visit(node any) {
+	switch n := node.(type) {
+	case *ast.Expression:
+		if id, ok := (*n).(*ast.Identifier); ok {
+			f.use(f.uses, id, id)
+		}
+	case *ast.PropertyShort:
+		f.use(f.uses, &n.Name, &n.Name)
+	case *ast.FunctionDeclaration:
+		f.define(n.Function.Name, n)
+	case *ast.Binding:
+		if n.Initializer != nil { // esbuild may hoist the declaration; the assignment then follows
+			f.define(n.Target, &ast.AssignExpression{Left: n.Target, Right: n.Initializer})
+		}
+	case *ast.AssignExpression:
+		f.assignment(n)
+	case *ast.UnaryExpression: // such as typeof
+		f.ignore(n.Operand)
+	case *ast.IfStatement:
+		f.ignore(n.Test)
+	case *ast.ConditionalExpression:
+		f.ignore(n.Test)
+	case *ast.BinaryExpression:
+		if n.Operator == jstoken.LOGICAL_AND {
+			f.ignore(n.Left)
+		} else if n.Operator != jstoken.LOGICAL_OR && n.Operator != jstoken.COALESCE {
+			f.ignore(n.Left, n.Right)
+		}
+	case *ast.DotExpression:
+		f.read(n)
+	case *ast.CallExpression:
+		f.call(n)
+	case *ast.ObjectLiteral:
+		for _, property := range n.Value {
+			if name := memberName(property); f.relevant(name) {
+				f.record(f.owners, name, n)
+				f.literals[spanOf(n)] = true
+			}
+		}
+	case *ast.ClassLiteral:
+		f.leaveClasses(n.Idx0())
+		f.classes = append(f.classes, spanOf(n))
+		for _, element := range n.Body {
+			f.record(f.owners, memberName(element), n)
+		}
+	}
+}
+
+func (f *hookFinder) read(n *ast.DotExpression) {
+	name := n.Identifier.Name
+	if name != "call" && name != "apply" && name != "bind" {
+		f.ignore(n.Left)
+	}
+	_, self := n.Left.(*ast.ThisExpression)
+	if id, ok := n.Left.(*ast.Identifier); ok { // an object can also refer to itself by name
+		self = f.objects[id.Name].has(id.Idx)
+	}
+	switch {
+	case isGlobalObject(n.Left):
+		f.use(f.uses, &n.Identifier, n)
+	case !self:
+		f.use(f.imports, &n.Identifier, n)
+	case !f.assigned[name].has(n.Identifier.Idx): // this.hook = this.hook.bind(this) is part of its definition
+		f.use(f.selfReads, &n.Identifier, n)
+	}
+}
+
+func (f *hookFinder) leaveClasses(at file.Idx) {
+	f.classes = slices.DeleteFunc(f.classes, func(class span) bool { return !class.has(at) })
+}
+
+func (f *hookFinder) assignment(n *ast.AssignExpression) {
+	var object ast.Expression
+	var name unistring.String
+	switch left := n.Left.(type) {
+	case *ast.DotExpression:
+		object, name = left.Left, left.Identifier.Name
+	case *ast.BracketExpression:
+		object, name = left.Left, keyName(left.Member)
+	default:
+		f.define(left, n)
+		return
+	}
+	switch {
+	case isNamed(object, runtimeParam) && name == "exported":
+		f.generated, f.exported = spanOf(n), members(n.Right)
+	case isNamed(object, runtimeParam) && name == "declared": // this code is appended to the entry, so it maps to the entry's file
+		f.generated, f.declared, f.own = spanOf(n), members(n.Right), f.position(n.Idx0()).Filename
+	case !f.relevant(name):
+	case isGlobalObject(object):
+		f.setGlobal(name, n.Right, n)
+		f.ignored[n.Left] = true
+	default:
+		f.leaveClasses(n.Idx0())
+		f.owners[string(name)] = append(f.owners[string(name)], append(f.classes, spanOf(n))[0])
+		f.ignored[n.Left], f.assigned[name] = true, spanOf(n)
+	}
+}
+
+func (f *hookFinder) call(n *ast.CallExpression) {
+	if method, ok := n.Callee.(*ast.DotExpression); ok && isNamed(method.Left, "console") {
+		f.ignore(n.ArgumentList...)
+	}
+	if len(n.ArgumentList) < 2 {
+		return
+	}
+	switch id, _ := n.Callee.(*ast.Identifier); {
+	case id != nil && strings.HasPrefix(string(id.Name), "__name"):
+		f.ignore(n.ArgumentList[0])
+	case id != nil && strings.HasPrefix(string(id.Name), "__export"):
+		f.generated = spanOf(n)
+	case isGlobalObject(n.ArgumentList[0]): // Object.defineProperty, Object.assign
+		f.record(f.definitions, keyName(n.ArgumentList[1]), n)
+		for name, value := range members(n.ArgumentList[1]) {
+			f.setGlobal(unistring.String(name), value, value)
+		}
+	}
+}
+
+func (f *hookFinder) setGlobal(name unistring.String, value ast.Expression, whole ast.Node) {
+	if isNamed(value, name) {
+		f.ignore(value)
+	}
+	f.record(f.definitions, name, whole)
+}
