@@ -36,6 +36,7 @@ type Program struct {
 	data      []byte   // JSON of the export that Options.Data names, or nil
 	regexes   *sharedRegexes
 	english   *sync.Once // warns once that Intl lacks a locale
+	warned    *sync.Map  // the messages that WarnOnce has logged
 }
 
 // Has reports whether the program defines the hook at the given index of Options.Hooks.
@@ -177,6 +178,7 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 		entryFile: sources[0].File(),
 		regexes:   new(sharedRegexes),
 		english:   new(sync.Once),
+		warned:    new(sync.Map),
 	}, nil
 }
 

@@ -92,6 +92,18 @@ func (vm *VM) Member(hook int) bool { return vm.member&(1<<hook) != 0 }
 // Logger returns the logger that receives this VM's console output.
 func (vm *VM) Logger() *zap.Logger { return vm.log }
 
+// WarnOnce logs a constant message with the script's position, once per program.
+func WarnOnce(vm *VM, message string) {
+	if vm.prog.firstRun { // the top level runs again, with the module's logger
+		return
+	}
+	if _, logged := vm.prog.warned.LoadOrStore(message, true); !logged {
+		at := &Error{Message: message}
+		vm.locate(at, vm.rt.CaptureCallStack(maxFrames, nil))
+		vm.log.Warn(at.Error())
+	}
+}
+
 // Scope returns the scope passed to Start. It returns nil while the top level runs and after the call has ended.
 // For a timer or a continuation of an earlier call, it returns nil or the result of [SharedScope.Shared].
 func (vm *VM) Scope() any {

@@ -68,6 +68,8 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 		if r.x.keep(ctx); r.x.timer != nil {
 			r.x.timer.Stop()
 		}
+	case r.status == http.StatusResetContent && r.x == nil: // net/http drops the body only for 204 and 304
+		delete(a.Header, "Content-Encoding")
 	case b != nil:
 		a.setContent(ctx, r.c.vm, b)
 	case a.copied:

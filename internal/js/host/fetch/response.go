@@ -142,14 +142,16 @@ func (c *classes) rangeError(text string) {
 	panic(native.Construct(c.vm, "RangeError", c.vm.Runtime().ToValue(text)))
 }
 
+// nullBodyStatuses lists the status codes that allow no body.
+var nullBodyStatuses = []int{http.StatusSwitchingProtocols, http.StatusNoContent, http.StatusResetContent, http.StatusNotModified}
+
 // content sets the response body.
 func (r *Response) content(what string, v goja.Value) {
 	if native.Missing(v) {
 		return
 	}
 	r.setBody(what, v)
-	switch r.status {
-	case http.StatusSwitchingProtocols, http.StatusNoContent, http.StatusResetContent, http.StatusNotModified:
+	if slices.Contains(nullBodyStatuses, r.status) {
 		if r.body.size() != 0 {
 			r.c.vm.ThrowType("%s: a response with status %d cannot have a body", what, r.status)
 		}
@@ -167,6 +169,9 @@ func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 	r := c.readResponse("Response.json", call.Argument(1))
 	if _, typed := r.header["Content-Type"]; !typed {
 		r.header["Content-Type"] = []string{"application/json"}
+	}
+	if slices.Contains(nullBodyStatuses, r.status) { // the standard throws, but stored modules may rely on this
+		js.WarnOnce(c.vm, "Response.json: this status allows no body, so the JSON is not sent: use new Response(null, { status })")
 	}
 	r.body = &body{data: data}
 	return c.response.Object(r)
