@@ -46,7 +46,7 @@ func newDescribedAPI(t *testing.T, g *gateway) *describedAPI {
 	}
 	a := &describedAPI{g, t, doc, jsonschema.NewCompiler(), map[string][2]string{}, map[string]bool{}, ""}
 	tree := jsonInstance(t, []byte(got.Body))
-	closeObjects(tree)
+	closeObjects(t, tree)
 	a.compiler.AssertFormat()
 	if err := a.compiler.AddResource("urn:api", tree); err != nil {
 		t.Fatal(err)
@@ -54,19 +54,27 @@ func newDescribedAPI(t *testing.T, g *gateway) *describedAPI {
 	for path, item := range doc.Paths.Map() {
 		for method, op := range item.Operations() {
 			a.endpoints[op.OperationID] = [2]string{method, path}
+			for _, p := range op.Parameters {
+				if p.Value.In != "path" && p.Value.Description == "" {
+					t.Errorf("parameter %s of %s has no description", p.Value.Name, op.OperationID)
+				}
+			}
 		}
 	}
 	return a
 }
 
-// closeObjects makes undescribed properties an error.
-func closeObjects(v any) {
+// closeObjects makes undescribed properties an error. It reports objects for which generated clients allow no properties.
+func closeObjects(t *testing.T, v any) {
+	t.Helper()
 	if m, ok := v.(map[string]any); ok {
 		for _, member := range m {
-			closeObjects(member)
+			closeObjects(t, member)
 		}
 		if m["properties"] != nil {
 			m["additionalProperties"] = false
+		} else if m["type"] == "object" && m["additionalProperties"] == nil {
+			t.Errorf("%v needs additionalProperties", m)
 		}
 	}
 }
@@ -143,6 +151,11 @@ func TestOpenAPI(t *testing.T) {
 	if got, want := len(a.endpoints), len(adminext.Endpoints()); got != want {
 		t.Errorf("%d operations for %d endpoints", got, want)
 	}
+	for _, name := range []string{"use", "proxy", "credential"} {
+		if a.doc.Components.Schemas["Service"].Value.Properties[name].Value.Type == nil {
+			t.Errorf("a stored service's %s has no type, so a generated client cannot send it back", name)
+		}
+	}
 	encode := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 	const key = "a-key-of-the-consumer"
 	bodies := map[string]string{
@@ -171,7 +184,7 @@ func TestOpenAPI(t *testing.T) {
 	a.call("tail?since=1h", "")
 	a.call("listUsage?format=csv", "")
 	a.call("explain", `{"method":"GET","url":"/x"}`)
-	a.call("testModule", `{"module":`+bodies["module"]+`,"request":{"method":"GET","url":"/x"},"skipGuards":true}`)
+	a.call("testModule", `{"module":`+bodies["module"]+`,"request":{"url":"/x"},"skipGuards":true}`)
 	a.call("runSchedule", `{"module":"x"}`)
 	for _, id := range slices.Sorted(maps.Keys(a.endpoints)) {
 		if e := a.endpoints[id]; e[0] == http.MethodGet && id != "tail" {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -66,6 +67,9 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 		before := len(files)
 		names, _ := filepath.Glob(pattern)
 		for _, name := range names {
+			if strings.Contains(name, "go-policy") {
+				continue // needs its plugin: see TestGoPolicyCommands
+			}
 			text, _ := os.ReadFile(name)
 			if filepath.Ext(name) == ".yaml" {
 				files = append(files, string(text))
@@ -91,6 +95,28 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 	t.Log(len(files), "examples")
 }
 
+// The YAML language server needs these keywords for its help, completions and messages.
+func TestSchemaGuidesEditors(t *testing.T) {
+	t.Parallel()
+	data, _ := schemas.File()
+	wants := map[string]string{
+		"TokenInput.properties.role.examples":       "admin",
+		"KeyAuthPolicy.properties.forward.examples": "true",
+		"Step.oneOf.0.errorMessage":                 "key-auth",
+	}
+	policies, _ := policyinfo.List()
+	for _, p := range policies {
+		for _, o := range p.Options {
+			wants[schemas.Name(p.Name)+"Policy.properties."+o.Name+".description"] = o.Help
+		}
+	}
+	for path, want := range wants {
+		if got := gjson.GetBytes(data, "definitions."+path).String(); !strings.Contains(got, want) {
+			t.Errorf("%s is %q, want %q", path, got, want)
+		}
+	}
+}
+
 // Each file is valid with the right text, and invalid with the wrong one, for which the loader may have a hint.
 func TestSchemaFlagsWrongFields(t *testing.T) {
 	t.Parallel()
@@ -99,11 +125,12 @@ func TestSchemaFlagsWrongFields(t *testing.T) {
 	for _, c := range []struct{ file, right, wrong, hint string }{
 		{route + "@: [key-auth: {}]", "use", "policies", "did you mean use?"},
 		{route + "@: s", "service", "upstream", "did you mean service?"},
-		{route + "@: []", "use", "rateLimit", "did you mean use?"},
+		{route + "@: []", "use", "rateLimit", "rate-limit is a policy: list it in use"},
 		{route + "methods: @", "[GET]", "GET", "must be a list"},
 		{route + "use: [@: {}]", "key-auth", "key_auth", ""},
 		{route + "use: [key-auth: {@: X-Key}]", "key_header", "keyHeader", ""},
 		{route + "use: [auth: {any: [key-auth: {@: a}]}]", "plans", "namespace", ""},
+		{route + "use: [llm: {models: {fast: [@: s]}}]", "service", "upstream", ""},
 		{route + "use: [jwt: {@: s}]", "secret", "shared_secret", ""},
 		{route + "use: [rate-limit: {limit: @, window: 1m}]", "5", "many", ""},
 		{route + "use: [rate-limit: {limit: 5, @: day}]", "window", "name", ""},
@@ -117,7 +144,7 @@ func TestSchemaFlagsWrongFields(t *testing.T) {
 		{"tokens: [{name: t, value: x, role: @", "read", "reader", "role"},
 		{"@: [{name: n", "namespaces", "namespace", "did you mean namespaces?"},
 		{service + "@: 5s", "requestTimeout", "timeout", "did you mean requestTimeout?"},
-		{service + "@: {}", "proxy", "healthCheck", "did you mean proxy?"},
+		{service + "@: {}", "proxy", "healthCheck", "did you mean health_checks in proxy?"},
 		{service + "proxy: {@: {active: {uri: /}}}", "health_checks", "healthChecks", "did you mean health_checks?"},
 		{service + "credential: {@: s}", "secret", "value", "credential.secret is required"},
 	} {

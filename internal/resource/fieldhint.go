@@ -3,34 +3,60 @@ package resource
 import (
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // synonyms lists what the console and other gateways call a field. The first match wins.
 var synonyms = []struct{ field, words string }{
-	{"use", "policies policy plugins middleware steps filters auth keyauth jwt cors ratelimit"},
-	{"proxy", "healthchecks loadbalancing transport headers"},
+	{"use", "policies policy plugins middleware steps filters"},
 	{"payloadFile", "file filename source sourcefile src path code script main entry"},
 	{"payload", "file filename source sourcefile src path code script payloadfile"},
 	{"moduleType", "language lang"},
+	{"schedule", "cron"},
 	{"data", "value secret content body metadata"},
 	{"value", "data key apikey secret token"},
 	{"urls", "upstream target servers endpoints backends host address"},
 	{"service", "upstream backend target"},
 	{"patterns", "host hostnames domain"},
+	{"hosts", "hostnames domain"},
+	{"paths", "prefix uri pattern"},
 	{"when", "condition if"},
+	{"stripPath", "strip stripprefix"},
 	{"requestTimeout", "timeout readtimeout"},
 	{"retryTimeout", "retrydelay"},
+	{"tlsSkipVerify", "insecure insecureskipverify"},
 	{"cert", "certificate"},
 	{"key", "privatekey"},
+	{"expiresAt", "expiry expiration ttl"},
+	{"consumer", "user owner"},
+	{"plan", "tier"},
+	{"tags", "labels"},
 	{"id", "name"},
 }
 
+var separators = strings.NewReplacer("_", "", "-", "")
+
 // folded removes the differences between naming styles, and between singular and plural.
 func folded(name string) string {
-	return strings.TrimSuffix(strings.ToLower(strings.ReplaceAll(strings.ReplaceAll(name, "_", ""), "-", "")), "s")
+	return strings.TrimSuffix(strings.ToLower(separators.Replace(name)), "s")
 }
 
-// FieldHint is [Hint] for the fields of a resource. It also recognizes synonyms.
+// nested maps the folded names of policies and proxy options to the field that they belong in, and a hint.
+var nested = sync.OnceValue(func() map[string][2]string {
+	all := map[string][2]string{}
+	policies, _ := policyinfo.List() // without them, the hint lists the fields
+	for _, p := range policies {
+		all[folded(p.Name)] = [2]string{"use", "; " + p.Name + " is a policy: list it in use"}
+	}
+	for name := range proxyShape.properties() {
+		all[folded(name)] = [2]string{"proxy", "; did you mean " + name + " in proxy?"}
+	}
+	return all
+})
+
+// FieldHint is [Hint] for the fields of a resource. It also recognizes synonyms, and names that belong inside a field.
 func FieldHint(name, all string, fields []string) string {
 	word := folded(name)
 	same := func(other string) bool { return folded(other) == word }
@@ -41,6 +67,9 @@ func FieldHint(name, all string, fields []string) string {
 		if slices.Contains(fields, s.field) && slices.ContainsFunc(strings.Fields(s.words), same) {
 			return "; did you mean " + s.field + "?"
 		}
+	}
+	if in, ok := nested()[word]; ok && slices.Contains(fields, in[0]) {
+		return in[1]
 	}
 	return Hint(name, all, fields)
 }

@@ -179,7 +179,7 @@ var proxyShape = object(map[string]shape{
 // policy is a selection policy, perhaps with one that stands in for it. It has no secret for the
 // cookie: services are stored and answered in clear.
 func policy() shape {
-	fallback := shape{jsonSchema{"type": "object"}, func(at string, v any) []error { return policy().check(at, v) }}
+	fallback := shape{jsonSchema{"type": "object", "additionalProperties": true}, func(at string, v any) []error { return policy().check(at, v) }}
 	none := object(nil)
 	return kindOf("policy", map[string]shape{
 		"random": none, "least_conn": none, "round_robin": none, "first": none,

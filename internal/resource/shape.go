@@ -20,6 +20,8 @@ type shape struct {
 
 type jsonSchema = map[string]any
 
+func (s shape) properties() jsonSchema { return s.schema["properties"].(jsonSchema) }
+
 // FieldSchema returns the JSON Schema of a field that is an object with known members, or nil. Do not modify it.
 func (k *Kind) FieldSchema(field string) map[string]any {
 	return map[string]shape{"service.proxy": proxyShape, "service.credential": credentialShape()}[k.Name+"."+field].schema
@@ -55,7 +57,7 @@ func object(members map[string]shape) shape {
 func kindOf(tag string, kinds map[string]shape) shape {
 	properties := jsonSchema{tag: word(sorted(kinds)...).schema}
 	for _, kind := range kinds {
-		maps.Copy(properties, kind.schema["properties"].(jsonSchema))
+		maps.Copy(properties, kind.properties())
 	}
 	return shape{jsonSchema{"type": "object", "properties": properties, "additionalProperties": false, "required": []string{tag}}, func(at string, v any) []error {
 		m, ok := v.(map[string]any)

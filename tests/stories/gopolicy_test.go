@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	"go.yaml.in/yaml/v4"
+
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -57,10 +60,24 @@ test("links", async () => {
 		{"! $PLUGIN dgate check -f invalid.yaml", "…use[0].signed-url.max_lifetime must be at least 1m, not 5s…"},
 		{"! caddy dgate check -f resources.yaml", "…unknown policy…"},
 		{"$PLUGIN dgate test links.test.ts", "…1 passed…"},
+		{"dgate-cli schema resources > schema.json", ""},
 	} {
 		out, err := c.Command(t.Context(), "sh", "-c", s.command).CombinedOutput()
 		if err != nil || !s.matches(string(out)) {
 			t.Errorf("$ %s: %v\n%s\nwant\n%s", s.command, err, out, s.output)
+		}
+	}
+	schema, err := jsonschema.NewCompiler().Compile(filepath.Join(c.Dir, "schema.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, valid := range map[string]bool{"resources.yaml": true, "typo.yaml": false} {
+		var file any
+		if err := yaml.Unmarshal([]byte(read(t, filepath.Join(c.Dir, name))), &file); err != nil {
+			t.Fatal(err)
+		}
+		if err := schema.Validate(file); (err == nil) != valid {
+			t.Errorf("validating %s against the schema: %v", name, err)
 		}
 	}
 

@@ -35,9 +35,20 @@ func (s *Set) metadata() Schema {
 	return Schema{"createdAt": s.Output(time.Time{}), "updatedAt": s.Output(time.Time{}), "version": s.Output(0)}
 }
 
-// Stored describes a resource in a response.
+// Stored describes a resource in a response, with types that let a generated client send it back.
 func (s *Set) Stored(kind *resource.Kind) Schema {
-	return s.Define(Name(kind.Name), func() Schema { return described(s.Struct(kind.New(), s.metadata()), kind.Help, "") })
+	return s.Define(Name(kind.Name), func() Schema {
+		properties := s.metadata()
+		for _, f := range kind.Fields {
+			switch {
+			case f.Name == "use": // options are stored as written, such as "3" for 3
+				properties[f.Name] = described(Array(AnyObject()), f.Help, "")
+			case f.Choices != nil, kind.FieldSchema(f.Name) != nil:
+				s.addField(properties, kind, f)
+			}
+		}
+		return described(s.Struct(kind.New(), properties), kind.Help, "")
+	})
 }
 
 // Resource describes a resource as users write it. It refers to the schemas of [Set.DefineSteps].
@@ -117,7 +128,7 @@ func (s *Set) DefineSteps() error {
 	policies, err := policyinfo.List()
 	properties := Schema{
 		"module":  described(s.option("string"), "Name of a module whose hooks run as this step.", ""),
-		"options": Schema{"type": []string{"object", "null"}, "description": "Options for the module."},
+		"options": described(nullable(AnyObject()), "Options for the module.", ""),
 		"when":    described(s.option("string"), "Run the step only for requests that match this expression, such as method('POST').", ""),
 		"guard":   described(s.option("bool"), "Declares that this module, caddy step or plugin admits only the clients that may use the route.", ""),
 	}
@@ -126,8 +137,13 @@ func (s *Set) DefineSteps() error {
 		names = append(names, p.Name)
 		properties[p.Name] = s.Define(Name(p.Name)+"Policy", func() Schema { return described(s.policy(p), p.Help, "") })
 	}
-	step := Object(properties)
-	step["oneOf"], s.Named["Step"] = requiring(names), step
+	step, choices := Object(properties), requiring(names)
+	if s.file {
+		for _, choice := range choices { // editors would report that "module" is missing
+			choice["errorMessage"] = "A step must name one of: " + strings.Join(names, ", ") + "."
+		}
+	}
+	step["oneOf"], s.Named["Step"] = choices, step
 	return err
 }
 
@@ -139,7 +155,11 @@ func (s *Set) policy(p policyinfo.Policy) Schema {
 	var required []string
 	for _, o := range p.Options {
 		schema := s.option(o.Type)
-		if p.Name == "auth" && o.Name == "any" {
+		switch p.Name + "." + o.Name { // the registry does not describe nested options
+		case "llm.models":
+			entry := Schema{"service": s.option("string"), "model": s.option("string"), "stream_options": s.value("bool")}
+			schema["additionalProperties"] = Array(Object(entry))
+		case "auth.any":
 			schema = Array(Object(Schema{"jwt": s.ref("JwtPolicy"), "key-auth": s.ref("KeyAuthPolicy")}))
 		}
 		properties[o.Name] = described(schema, o.Help, o.Default)
@@ -175,7 +195,14 @@ func (s *Set) orVariable(schema Schema) Schema {
 	variable := s.Define("Variable", func() Schema {
 		return Schema{"type": []string{"string", "object"}, "pattern": `\{env\.`, "propertyNames": Schema{"pattern": `^env\.`}, "minProperties": 1}
 	})
-	return Schema{"if": variable, "else": schema} // with anyOf, errors would ask for a variable
+	// With anyOf, errors would ask for a variable. Editors do not complete values from "else", but from "examples".
+	either := Schema{"if": variable, "else": schema}
+	if schema["type"] == "boolean" {
+		either["examples"] = []bool{true, false}
+	} else if choices, ok := schema["enum"]; ok {
+		either["examples"] = choices
+	}
+	return either
 }
 
 // value translates the type of a [resource.Field], or that of a scalar option.
@@ -192,10 +219,16 @@ func (s *Set) value(typ string) Schema {
 		return Schema{"type": "integer"}
 	case "bool":
 		return Schema{"type": "boolean"}
-	case "duration", "size":
+	case "object":
+		return AnyObject()
+	case "duration":
+		return Schema{"type": []string{"string", "integer"}, "description": "A duration, such as 5s."}
+	case "size":
 		return Schema{"type": []string{"string", "integer"}}
-	case "time", "bytes":
-		return Schema{"type": "string"}
+	case "time":
+		return Schema{"type": "string", "description": "A date, or an RFC 3339 time."}
+	case "bytes":
+		return s.Output([]byte{})
 	}
 	return Schema{}
 }

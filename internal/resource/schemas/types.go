@@ -129,6 +129,9 @@ func Object(properties Schema, required ...string) Schema {
 	return schema
 }
 
+// AnyObject describes an object with any properties. Without additionalProperties, client generators allow none.
+func AnyObject() Schema { return Schema{"type": "object", "additionalProperties": true} }
+
 // AnyOf describes a value that matches at least one of the schemas.
 func AnyOf(schemas ...Schema) Schema { return Schema{"anyOf": schemas} }
 
