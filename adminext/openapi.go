@@ -3,6 +3,7 @@ package adminext
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -25,10 +26,44 @@ type operation struct {
 // responses maps statuses to the content by media type, or to nil if there is no body.
 type responses map[int]object
 
-// parameterTypes has the parameters that are not strings.
-var parameterTypes = map[string]string{
-	"before": "integer", "index": "integer", "limit": "integer", "minRequests": "integer", "offset": "integer",
-	"dryRun": "boolean", "errors": "boolean", "force": "boolean", "strict": "boolean",
+// parameters are the query parameters and, with a capital letter, the request headers.
+var parameters = map[string]struct{ typ, help string }{
+	"after":         {"string", "Continue after the document with this id."},
+	"author":        {"string", "Only changes by this author."},
+	"before":        {"integer", "Only transactions before this index."},
+	"canary":        {"string", "Ascending percentages of the clients, such as 5,25,100."},
+	"collection":    {"string", "Name of the collection."},
+	"consistency":   {"string", "local (default), or strong to reflect all committed changes."},
+	"consumer":      {"string", "Only this consumer."},
+	"dryRun":        {"boolean", "Only report the changes."},
+	"errors":        {"boolean", "Only errors."},
+	"expiresAt":     {"string", "Expiry of the document: a date, or an RFC 3339 time."},
+	"force":         {"boolean", "Remove the member even if that leaves no quorum."},
+	"format":        {"string", "json (default) or csv."},
+	"id":            {"string", "ID of the candidate."},
+	"index":         {"integer", "Wait until the node has applied this X-DGate-Index."},
+	"key":           {"string", "Only the key with this name."},
+	"kind":          {"string", "Only resources of this kind."},
+	"limit":         {"integer", "Maximum number of results."},
+	"max4xx":        {"string", "Percentage points by which a canary may raise the rate of 4xx responses."},
+	"maxErrors":     {"string", "Percentage points by which a canary may raise the error rate."},
+	"maxUndecided":  {"string", "Percentage of requests that a rehearsal may leave undecided."},
+	"minRequests":   {"integer", "Number of requests that each step of a canary needs."},
+	"name":          {"string", "Only resources with this name."},
+	"namespace":     {"string", "Name of the namespace. Most lists take * for all."},
+	"offset":        {"integer", "Number of documents to skip."},
+	"period":        {"string", "current (default) or previous."},
+	"rehearse":      {"string", "Duration of a rehearsal, such as 60s."},
+	"route":         {"string", "Only this route."},
+	"service":       {"string", "Only this service."},
+	"since":         {"string", "Start: a duration before now, such as 1h, or an RFC 3339 time."},
+	"sort":          {"string", "failures (default) or requests."},
+	"status":        {"string", "A status such as 429, or a class such as 5xx."},
+	"step":          {"string", "Duration of each step, such as 5m."},
+	"strict":        {"boolean", "Reject a change that has warnings."},
+	"until":         {"string", "End, in the format of since."},
+	"If-Match":      {"string", "The resource must have one of these ETags."},
+	"If-None-Match": {"string", "ETags that the resource must not have; * if it must not exist."},
 }
 
 func resourceSchema(*call) (*reply, error) {
@@ -94,7 +129,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 		if name[0] <= 'Z' {
 			in, headers["ETag"] = "header", object{"schema": object{"type": "string"}}
 		}
-		params = append(params, object{"name": name, "in": in, "schema": object{"type": cmp.Or(parameterTypes[name], "string")}})
+		params = append(params, object{"name": name, "in": in, "description": parameters[name].help, "schema": object{"type": parameters[name].typ}})
 	}
 	all := object{"default": object{"$ref": "#/components/responses/Error"}}
 	for status, content := range op.responses {
@@ -108,8 +143,13 @@ func (op operation) describe(method, path string, e endpoint) object {
 	if op.request != nil {
 		result["requestBody"] = op.request
 	}
-	if e.need == free {
+	switch need := needed[e.need]; {
+	case need.Role == "":
 		result["security"] = []object{}
+	case need.Everywhere:
+		result["description"] = fmt.Sprintf("A token needs the role %s in all namespaces.", need.Role)
+	default:
+		result["description"] = fmt.Sprintf("A token needs the role %s.", need.Role)
 	}
 	return result
 }

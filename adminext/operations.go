@@ -56,12 +56,12 @@ func (d describer) nodeOperations() map[string]operation {
 	batch, applied := requiredBody(d.Define("Batch", d.batch)), d.ok(adminapi.Applied{})
 	status, report := d.ok(Status{}), d.ok(candidate.Report{})
 	probe := responses{200: inJSON(d.Output(health{})), 503: inJSON(schemas.AnyOf(d.Output(health{}), d.Output(errorBody{})))}
-	anyObject, binary := inJSON(object{"type": "object"}), object{"application/octet-stream": object{}}
+	anyObject, binary := inJSON(schemas.AnyObject()), object{"application/octet-stream": object{}}
 	backup := object{"required": true, "content": binary}
 	quotas := responses{200: d.envelope(schemas.Array(schemas.AnyOf(d.Output(Quota{}), d.Output(modelRow{}))))}
 	billing := d.ok([]ratelimit.PeriodUsage{})
 	billing[200]["text/csv"] = object{}
-	test := d.Input(moduleTestRequest{}, object{"module": d.Resource(resource.MustKind("module"))}, "module")
+	test := d.Input(moduleTestRequest{}, object{"module": d.Resource(resource.MustKind("module"))}, "module", "request")
 	all := map[string]operation{
 		"GET /":                 {"getBanner", "Get a banner, or the console in a browser", "", nil, responses{200: {"text/plain": object{}}, 308: nil}},
 		"GET /console/app.js":   {"getConsoleScript", "Get the console's script", "", nil, responses{200: {"text/javascript": object{}}}},
@@ -79,7 +79,7 @@ func (d describer) nodeOperations() map[string]operation {
 
 		"POST /api/v1/apply":        {"apply", "Commit several changes atomically", "dryRun strict", batch, applied},
 		"POST /api/v1/import":       {"importFile", "Import an OpenAPI, Kong or resource file", "dryRun strict", d.request(upload{}, "content"), d.ok(importResult{})},
-		"POST /api/v1/explain":      {"explain", "Explain how a request is routed", "", d.request(explain.Request{}, "url"), d.ok(explain.Answer{})},
+		"POST /api/v1/explain":      {"explain", "Explain how a request is routed", "", d.request(explain.Request{}, "method", "url"), d.ok(explain.Answer{})},
 		"POST /api/v1/module-test":  {"testModule", "Run an unsaved module", "", requiredBody(test), d.ok(ModuleTestResult{})},
 		"GET /api/v1/audit":         {"audit", "List routes and their guards", "namespace", nil, d.ok(audit.Report{})},
 		"GET /api/v1/usage":         {"listUsage", "List the usage of all consumers", "namespace period format", nil, billing},
@@ -150,7 +150,7 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	full, short := base+"/{"+strings.Join(fields, "}/{")+"}", base+"/{"+fields[len(fields)-1]+"}"
 	scope, body := strings.Join(fields[:len(fields)-1], " "), requiredBody(d.Resource(kind))
 	one, list, deleted := d.envelope(d.Stored(kind)), d.list(d.Stored(kind)), responses{quirkOf(kind.Name).deleted: nil}
-	key := inJSON(object{"type": "object", "description": "The resource's " + strings.Join(fields, ", ") + "."})
+	key := inJSON(object{"type": "object", "additionalProperties": true, "description": "The resource's " + strings.Join(fields, ", ") + "."})
 
 	all["GET "+base] = operation{"list" + schemas.Name(kind.Plural), "List " + kind.Plural, scope, nil, responses{200: list}}
 	all["PUT "+base] = operation{"put" + name + "ByBody", "Store" + a + original, write, body, responses{201: list}}

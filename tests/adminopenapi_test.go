@@ -184,7 +184,7 @@ func TestOpenAPI(t *testing.T) {
 	a.call("tail?since=1h", "")
 	a.call("listUsage?format=csv", "")
 	a.call("explain", `{"method":"GET","url":"/x"}`)
-	a.call("testModule", `{"module":`+bodies["module"]+`,"request":{"url":"/x"},"skipGuards":true}`)
+	a.call("testModule", `{"module":`+bodies["module"]+`,"request":{"method":"GET","url":"/x"},"skipGuards":true}`)
 	a.call("runSchedule", `{"module":"x"}`)
 	for _, id := range slices.Sorted(maps.Keys(a.endpoints)) {
 		if e := a.endpoints[id]; e[0] == http.MethodGet && id != "tail" {

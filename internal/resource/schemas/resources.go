@@ -43,7 +43,7 @@ func (s *Set) Stored(kind *resource.Kind) Schema {
 			switch {
 			case f.Name == "use": // options are stored as written, such as "3" for 3
 				properties[f.Name] = described(Array(AnyObject()), f.Help, "")
-			case f.Choices != nil, kind.FieldSchema(f.Name) != nil:
+			case f.Choices != nil, f.Type == "bytes", kind.FieldSchema(f.Name) != nil:
 				s.addField(properties, kind, f)
 			}
 		}
