@@ -202,7 +202,7 @@ func runList(ctx context.Context, s *session, client *adminclient.Client, in *in
 	if err != nil {
 		return err
 	}
-	return s.print(in.kind, data)
+	return s.printStored(ctx, client, in, data)
 }
 
 func runGet(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
@@ -210,7 +210,7 @@ func runGet(ctx context.Context, s *session, client *adminclient.Client, in *inp
 	if err != nil {
 		return err
 	}
-	return s.print(in.kind, data)
+	return s.printStored(ctx, client, in, data)
 }
 
 // subresource returns the verb that shows a subresource, such as the health of a service.

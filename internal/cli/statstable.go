@@ -113,15 +113,3 @@ func (s *session) printQuotas(list traffic.Quotas) error {
 	}
 	return s.printRows("CONSUMER\tNAMESPACE\tPLAN\tUSED\tLIMIT\tWINDOW\tRESET\tQUOTA", "no consumers near a quota", rows, list.More, nil)
 }
-
-func (s *session) printKeyUses(list traffic.KeyUses) error {
-	unused := "no use recorded"
-	if len(list.Missing) > 0 {
-		unused = "unknown"
-	}
-	var rows [][]any
-	for _, k := range list.Keys {
-		rows = append(rows, []any{k.Name, k.Namespace, k.Consumer, cmp.Or(localTime(k.LastUsed), unused)})
-	}
-	return s.printRows("KEY\tNAMESPACE\tCONSUMER\tLAST USED", "no keys", rows, 0, list.Missing)
-}
