@@ -55,6 +55,8 @@ func (m *member) Ask(ctx context.Context, id string, request []byte) ([]byte, er
 	return m.all[id].Respond(request)
 }
 
+func (*member) Keys(context.Context, *Query) ([]KeyUse, error) { return nil, nil }
+
 func (m *member) UnhealthyUpstreams(func(string) bool) iter.Seq[Upstream] {
 	return slices.Values(m.unhealthy)
 }

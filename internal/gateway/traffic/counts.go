@@ -57,7 +57,7 @@ func statusColumn(status int) int {
 }
 
 func (c *Counts) add(other *Counts) {
-	for i, n := range *other {
+	for i, n := range other[:] {
 		if n != 0 {
 			c[i] += n
 		}

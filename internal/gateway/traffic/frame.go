@@ -83,7 +83,7 @@ type writer struct {
 // write appends a record, unless it is empty. IDs must not decrease.
 func (w *writer) write(id uint32, c *Counts) {
 	next := 0 // the column after the last one written
-	for i, n := range *c {
+	for i, n := range c[:] {
 		if n == 0 {
 			continue
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )

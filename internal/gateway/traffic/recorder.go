@@ -16,7 +16,7 @@ import (
 // and 10,000 services, which the garbage collector may double.
 const (
 	totalsBudget  = 3 << 20
-	detailsBudget = 14 << 20
+	detailsBudget = 25 << 19
 )
 
 // Recorder keeps the statistics and the failed requests of one node. Its methods may be called from any goroutine.

@@ -45,7 +45,7 @@ func TestMemoryLimit(t *testing.T) {
 	load := func() {
 		for i := range sources {
 			for n := range 16 { // over three decades
-				sources[i].count(r, 100+30*n, 3*perDecade+3*n, 1<<20)
+				sources[i].count(r, 100+30*n, 3*perDecade+3*n, 1<<12)
 			}
 		}
 	}
