@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -27,6 +28,8 @@ const (
 	shopRoute  = `{"paths": ["/orders"], "service": "app", "modules": ["hook"],
 		"use": [{"jwt": {"secret": "signing"}}, {"key-auth": {"key_header": "X-Api-Key"}}%s]}`
 	barWidth = 10 * time.Second
+
+	routineRequests = 48 // in each round
 )
 
 // incidentShop is a namespace with two instances of a service, and a route that is always over its rate limit.
@@ -75,45 +78,49 @@ func (in incident) open(t *testing.T, c *harness.Caddy) *incidentShop {
 	return s
 }
 
-// traffic sends orders, and twice as many routine requests. It returns the bar in which most of the slower orders ended.
-func (s *incidentShop) traffic(t *testing.T) time.Time {
+// traffic sends orders among the routine requests. It returns the bar in which most of the slower orders ended.
+func (s *incidentShop) traffic(t *testing.T, orders int) time.Time {
 	t.Helper()
 	encode := base64.RawURLEncoding.EncodeToString
 	token := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"ada","exp":%d}`, time.Now().Add(time.Hour).Unix()))
 	mac := hmac.New(sha256.New, []byte(shopSecret))
 	mac.Write([]byte(token))
 	header := http.Header{"Host": {s.name + ".test"}, "X-Api-Key": {shopKey}, "Authorization": {"Bearer " + token + "." + encode(mac.Sum(nil))}}
-	ended := make([]time.Time, 24)
+	get := func(path, id string) {
+		ctx, leave := context.WithCancel(t.Context())
+		defer leave()
+		s.clients.Store(id, leave)
+		_, err := harness.Do(ctx, harness.Request{Method: "GET", URL: s.c.Site + path + "?" + id, Header: header})
+		if err != nil && !errors.Is(err, context.Canceled) {
+			t.Error(err)
+		}
+	}
+	ended := make([]time.Time, orders)
 	var wg sync.WaitGroup
 	for i := range ended {
 		wg.Go(func() {
-			for _, path := range []string{"/orders", "/routine", "/routine"} {
-				ctx, leave := context.WithCancel(t.Context())
-				s.clients.Store(fmt.Sprint(i), leave)
-				_, err := harness.Do(ctx, harness.Request{Method: "GET", URL: fmt.Sprint(s.c.Site, path, "?", i), Header: header})
-				if leave(); err != nil && !errors.Is(err, context.Canceled) {
-					t.Error(err)
-				}
-				if path == "/orders" {
-					ended[i] = time.Now()
-				}
-			}
+			get("/orders", strconv.Itoa(i))
+			ended[i] = time.Now()
 		})
+		for range routineRequests / orders {
+			get("/routine", "routine")
+		}
 	}
 	wg.Wait()
 	slices.SortFunc(ended, time.Time.Compare)
 	return ended[len(ended)*3/4].Truncate(barWidth)
 }
 
-// Each incident has fewer requests than the routine 429s beside it, and an unrelated change follows its cause.
+// Each incident has fewer requests than the routine 429s beside it, and an unrelated change follows its cause. Orders
+// drop during the incident, as if clients were waiting, so the share of the 429s rises.
 func TestFirstSuspect(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
 	incidents := []incident{
-		{name: "slow-instance", want: "Slow", instance: func(*incidentShop, http.ResponseWriter, *http.Request) { <-time.After(time.Second) }},
+		{name: "slow-instance", want: "Slow", instance: func(*incidentShop, http.ResponseWriter, *http.Request) { <-time.After(2 * time.Second) }},
 		{name: "hanging-instance", want: "499", instance: func(s *incidentShop, _ http.ResponseWriter, r *http.Request) {
-			<-time.After(time.Second)
+			<-time.After(2 * time.Second)
 			leave, _ := s.clients.Load(r.URL.RawQuery)
 			leave.(context.CancelFunc)()
 			<-r.Context().Done()
@@ -124,27 +131,38 @@ func TestFirstSuspect(t *testing.T) {
 		{"rotated-secret", nil, "secret", "signing", `{"data": "new` + shopSecret + `"}`, "signature"},
 		{"expired-key", nil, "key", "prod", `{"consumer": "globex", "value": "` + shopKey + `", "expiresAt": "2020-01-01T00:00:00Z"}`, "Consumer globex"},
 		{"low-limit", nil, "route", "orders", fmt.Sprintf(shopRoute, `, {"rate-limit": {"limit": 2, "window": "1h"}}`), "429orders"},
+		{"moved-route", nil, "route", "orders", `{"paths": ["/v2/orders"], "service": "app"}`, "no route for /orders"},
 		{"broken-module", nil, "module", "hook", moduleOf(`export const responseModifier = () => { throw new Error("no price list"); };`), "no price list"},
-		{"slow-module", nil, "module", "hook", moduleOf(`export const responseModifier = async () => { await new Promise((go) => setTimeout(go, 1000)); };`), "Sloworders"},
+		{"slow-module", nil, "module", "hook", moduleOf(`export const responseModifier = async () => { await new Promise((go) => setTimeout(go, 2000)); };`), "Sloworders"},
 	}
 	shops := make([]*incidentShop, len(incidents))
 	for i, in := range incidents {
 		shops[i] = in.open(t, c)
-		shops[i].traffic(t)
 	}
-	next := time.Now().Truncate(barWidth).Add(barWidth)
-	p := openConsole(t, b, c.Site)
-	<-time.After(time.Until(next))
-	if _, err := harness.Get(c.Admin + "/dgate/stats"); err != nil { // takes a sample, which ends the previous bar
-		t.Fatal(err)
-	}
-	for i, in := range incidents {
-		s := shops[i]
-		if s.broken.Store(true); in.kind != "" {
-			put(t, c, in.kind+"/"+s.name+"/"+in.resource, in.body)
+	// Each round starts with a bar, which leaves a slow machine the most time to finish within it.
+	bars := make([]time.Time, len(shops))
+	round := func(orders int) {
+		<-time.After(time.Until(time.Now().Truncate(barWidth).Add(barWidth)))
+		if _, err := harness.Get(c.Admin + "/dgate/stats"); err != nil { // takes a sample, which ends the previous bar
+			t.Fatal(err)
 		}
-		put(t, c, "secret/"+s.name+"/unrelated", `{"data": "x"}`)
-		bar := s.traffic(t)
+		var wg sync.WaitGroup
+		for i, s := range shops {
+			wg.Go(func() { bars[i] = s.traffic(t, orders) })
+		}
+		wg.Wait()
+	}
+	round(routineRequests)
+	for i, in := range incidents {
+		if shops[i].broken.Store(true); in.kind != "" {
+			put(t, c, in.kind+"/"+in.name+"/"+in.resource, in.body)
+		}
+		put(t, c, "secret/"+in.name+"/unrelated", `{"data": "x"}`)
+	}
+	round(routineRequests / 4)
+	p := openConsole(t, b, c.Site)
+	for i, in := range incidents {
+		s, bar := shops[i], bars[i]
 		t.Run(in.name, func(t *testing.T) {
 			p := page{tab{t, p.ctx}}
 			p.visit("#/history")

@@ -109,7 +109,8 @@ function usesOf(signal: AbortSignal, kind: string, ...path: string[]): Promise<U
 
 /**
  * Returns a test for transactions that change the route of a failure, its service, modules, consumer or canary. For a
- * rejection by a policy, so do changes to the namespace, to the secrets that policies name, and to credentials.
+ * rejection by a policy, so do changes to the namespace, to the secrets that policies name, and to credentials. For
+ * requests without a route, it tests for changed or deleted routes and domains.
  */
 export async function involving(seen: Suspect, signal: AbortSignal): Promise<(t: Transaction) => boolean> {
   const { namespace = "", policy } = seen;
@@ -130,6 +131,7 @@ export async function involving(seen: Suspect, signal: AbortSignal): Promise<(t:
   const steps = JSON.stringify([route, ...inherited].map((owner: Uses) => owner.use));
   const affects = ({ kind, key, action }: Transaction["changes"][number]) => {
     if (names[kind]?.includes(key.name)) return true;
+    if (!seen.route && !seen.service) return (kind === "route" || kind === "domain") && action !== "created";
     if (!rejected) return false;
     if (kind === "secret") return steps.includes(JSON.stringify(key.name));
     if (kind === "key" && seen.reason?.includes(`the key ${key.name} `)) return true;

@@ -1,5 +1,5 @@
 import { type Period, periodQuery } from "../shared/filter.ts";
-import { type Counts, type Failures, type Query, type Ranked, type Ranking, stats } from "../shared/metrics.ts";
+import { type Counts, type Failures, type Query, type Ranked, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
 import type { Seen } from "../shared/stream.ts";
 
 /** The least length of the time that a period is compared with, in milliseconds. Nodes have their shortest steps for it. */
@@ -10,6 +10,8 @@ export interface Evidence {
   /** The start of the counts, which may be before the period. */
   from: number;
   requests: number;
+  /** The total length of the steps that have requests, in nanoseconds. */
+  active: number;
   routes: Ranked[];
   instances: Ranked[];
   events: Seen[];
@@ -24,11 +26,13 @@ export async function gather(subject: Query, service: string | undefined, period
     stats<Ranking>("routes", range, signal),
     stats<Ranking>("instances", { ...range, service }, signal),
   ]);
+  const { points, step } = await stats<TimeSeries>("", { ...subject, since: ranked.from, until: ranked.to }, signal);
   const routes = subject.service ? [] : ranked.rows.filter((row) => !subject.route || row.name === subject.route),
     instances = subject.route && !service ? [] : upstreams.rows;
   return {
     from: Date.parse(ranked.from),
     requests: total(subject.service ? instances : routes),
+    active: step * points.filter((p) => p.requests).length,
     routes,
     instances,
     events: failures.events,

@@ -46,10 +46,13 @@ function tally({ events, routes }: Evidence): Finding[] {
   return found;
 }
 
-/** Groups the failed requests of a period, and compares their share of the traffic with the time before. */
+/**
+ * Groups the failed requests of a period, and compares them with the time before. To count as a rise, both their rate
+ * and their share of the traffic must grow: a slow upstream stalls its clients, which raises the share of all others.
+ */
 export function failures(now: Evidence, before: Evidence): Finding[] {
   const earlier = grouped(tally(before), (f) => counterOf(f.suspect)),
-    growth = before.requests && now.requests / before.requests;
+    growth = before.requests && Math.max(now.requests / before.requests, before.active && now.active / before.active);
   return tally(now).map((f) => {
     const same = (earlier.get(counterOf(f.suspect)) ?? []).filter(
       (old) => !old.events.length || !f.events.length || causeOf(old.suspect) === causeOf(f.suspect),
@@ -114,10 +117,19 @@ export function rise({ count, expected }: Finding): number {
 }
 
 /**
- * Sorts findings by their rise. Their size counts a little too, for an incident that is older than the time compared
- * with. A slow request weighs at most half as much as a failed one.
+ * Scores a finding by its rise, of which less counts if most of the requests are routine. Its size counts a little too,
+ * for an incident that is older than the time compared with; for rejected clients, it only breaks ties. A request
+ * that was slow or retried weighs at most half as much as a failed one.
  */
+function score(f: Finding): number {
+  const { status = 0, failedUpstream } = f.suspect,
+    rejected = status >= 400 && status < 500 && !failedUpstream,
+    size = Math.log10(1 + f.count) / (rejected ? 1000 : 1),
+    weight = f.slow ? Math.min(0.5, delay(f) / 2e9) : status < 400 ? 0.5 : 1;
+  return (rise(f) * (1 - f.expected / f.count) + size) * weight;
+}
+
+/** Sorts findings, the most likely cause first. */
 export function ranked(findings: Finding[], slowFirst = false): Finding[] {
-  const score = (f: Finding) => (rise(f) + f.count / 50) * (f.slow ? Math.min(0.5, delay(f) / 2e9) : 1);
   return [...findings].sort((a, b) => (slowFirst && Number(!!b.slow) - Number(!!a.slow)) || score(b) - score(a));
 }

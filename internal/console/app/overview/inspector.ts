@@ -188,7 +188,7 @@ export class Inspector {
       return h("p", { class: "muted" }, "See ", h("a", { href: href("history") }, "History"), " for older changes.");
     const note = (t: Transaction) =>
       t === involved
-        ? h("span", { class: "badge" }, `last change that affects ${suspect!.route ?? suspect!.service}`)
+        ? h("span", { class: "badge" }, `last change that affects ${suspect!.route ?? suspect!.service ?? "routing"}`)
         : later.includes(t) && h("span", { class: "badge" }, "after the failures began");
     return changeList(listed, (index) => this.showChange(index, back), note);
   }

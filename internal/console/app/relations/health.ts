@@ -86,6 +86,6 @@ function problemLine({ node, since, error }: Problem): HTMLElement {
 }
 
 function trafficLine(r: Ranked): HTMLElement {
-  const latency = r.p50 && r.p95 ? ` · median ${took(r.p50)} · p95 ${took(r.p95)}` : "";
-  return note(`Last 15 minutes: ${count(r.requests, "attempt")} · ${percent(errors(r), r.requests)} errors${latency}`);
+  const latency = r.p50 && r.p95 ? [h("br"), `Median ${took(r.p50)} · p95 ${took(r.p95)}`] : [];
+  return note(`Last 15 minutes: ${count(r.requests, "attempt")} · ${percent(errors(r), r.requests)} errors`, ...latency);
 }

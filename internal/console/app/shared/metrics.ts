@@ -34,6 +34,7 @@ export type Ranked = Counts & { namespace: string; name: string; address?: strin
 
 export interface Ranking extends Merged {
   from: string;
+  to: string;
   rows: Ranked[];
 }
 
