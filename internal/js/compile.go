@@ -46,10 +46,10 @@ func (p *Program) Has(hook int) bool { return p.mask&(1<<hook) != 0 }
 // A value that cannot be serialized yields null.
 func (p *Program) Data() []byte { return p.data }
 
-// Imports reports whether the entry imports module, directly or indirectly.
+// Imports reports whether the entry module imports the named module, directly or indirectly.
 func (p *Program) Imports(module string) bool { return p.Imported[module] }
 
-// Warnings describe the hooks and regular expressions that earlier releases treated differently.
+// Warnings returns warnings about hooks and regular expressions that behaved differently in earlier releases.
 func (p *Program) Warnings() []string { return slices.Concat(p.warnings, p.Findings.Patterns) }
 
 // Entry returns the name of the entry module.
@@ -135,7 +135,7 @@ func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source
 	return vm, nil
 }
 
-// contentHash returns the cache key for sources and a setting that affects the result.
+// contentHash returns a cache key that covers the sources and one numeric compilation setting.
 func contentHash(sources []Source, setting uint64) (sum [32]byte) {
 	h := sha256.New()
 	var n [8]byte

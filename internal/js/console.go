@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxLines is the most lines that one hook call may write to the console.
+	// maxLines is the maximum number of lines that one hook call may write to the console.
 	maxLines = 1000
-	// maxLogged is the most bytes that one hook call may write to the console.
+	// maxLogged is the maximum number of bytes that one hook call may write to the console.
 	maxLogged = 256 << 10
 )
 
@@ -67,8 +67,8 @@ type console struct {
 
 type consoleKey struct{}
 
-// newConsole creates console. Its methods write to the VM's logger, formatted as by util.format. Output beyond the
-// per-call limits is dropped, so that logging in a loop cannot fill the disk.
+// newConsole creates the global console object. Its methods format their arguments like Node's util.format and write to
+// the VM's logger. Output beyond the per-call limits is dropped, so that logging in a loop cannot fill the disk.
 func newConsole(vm *VM) goja.Value {
 	var methods []Export
 	for _, name := range consoleNames {
@@ -110,7 +110,7 @@ func (c *console) log(level zapcore.Level, args []goja.Value) {
 	c.write(level, func() string { return c.vm.Format(args) })
 }
 
-// write logs a line. It calls line only if the level is enabled.
+// write logs the text that the line function returns. The function is called only if the level is enabled.
 func (c *console) write(level zapcore.Level, line func() string) {
 	if c.lines > maxLines {
 		return

@@ -13,10 +13,10 @@ type growth struct {
 
 func newGrowth(base uint64) growth { return growth{base: base, peak: base} }
 
-// observe accounts for a reading of the heap. running is the number of goroutines that may have caused the rise
-// since the last reading, or 0 if the call was not among them.
+// observe updates the estimate with a new heap reading. Any growth since the last reading is divided by running, the
+// number of goroutines that may have caused it. Pass 0 if the call cannot have caused the growth.
 func (g *growth) observe(heap heapSize, running int) {
-	// If the baseline has fallen, memory has been freed.
+	// A lower baseline means that memory was freed, so measure further growth from there.
 	g.base, g.peak = min(g.base, heap.baseline), min(g.peak, heap.baseline)
 	if heap.objects > g.peak {
 		if running > 0 {
@@ -45,11 +45,12 @@ func (g *growth) chargeBodies(total uint64) {
 // verdict returns Heap if the call has exceeded limit, Busy if it must stop because of memory pressure, and 0 if it may
 // continue.
 //
-// Among n busy scripts, a runaway script is charged only 1/n of what it allocates. To compensate, the allowed charge
-// shrinks as the whole heap grows. A call stopped by this rule has not provably exceeded its limit, so it gets Busy.
+// When n scripts run at once, a runaway script is charged only 1/n of its allocations. To compensate, the threshold for
+// stopping a call falls as the whole heap grows. A call stopped by the lower threshold may be within its own limit, so
+// the result is Busy rather than Heap.
 func (g *growth) verdict(limit uint64) Kind {
 	switch {
-	case g.own-g.largest <= limit/8: // a single large allocation may be another goroutine's
+	case g.own-g.largest <= limit/8: // ignore the largest increase, which another goroutine may have caused
 		return 0
 	case g.own > limit:
 		return Heap

@@ -121,7 +121,7 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 	}
 	whole, fraction := call.Argument(2).String(), call.Argument(3).String()
 	number := func(s string) int {
-		n, _ := strconv.Atoi("0" + s[max(0, len(s)-9):]) // rules look at the last digits
+		n, _ := strconv.Atoi("0" + s[max(0, len(s)-9):]) // nine digits are enough for plural rules, and cannot overflow
 		return n
 	}
 	shown := strings.TrimRight(fraction, "0")

@@ -11,14 +11,15 @@ import (
 
 // A call can end while its script still has a pending promise. If the promise is stored in a module variable, the next
 // call would find it pending forever, or rejected because of another client. A VM is therefore reused only if its
-// unfinished work can still complete. Timers can, so they are kept, and so can a response body that fits in memory. Any
-// other unfinished work retires the VM, which means that the pool discards it.
+// unfinished work can still complete. This is true for timers, which are kept, and for small response bodies, which are
+// buffered. Any other unfinished work retires the VM, which means that the pool discards it.
 
 const (
 	// maxKeptTimers and maxKeptIntervals bound the number of timers that finished calls may leave on a VM.
 	maxKeptTimers    = 1000
 	maxKeptIntervals = 16
-	// maxRunaways is how many runaway timers a call survives. The remaining kept timers are then dropped.
+	// maxRunaways is the number of timers from earlier calls that may exceed a limit during one call. Once it is
+	// reached, all remaining timers from earlier calls are dropped.
 	maxRunaways = 3
 	// maxUnread and unreadWait bound the bytes and the time that an ending call spends on buffering unread bodies.
 	maxUnread  = 1 << 20
@@ -37,15 +38,16 @@ const (
 // SharedScope is implemented by scopes that let timers outlive their call. With any other scope, timers are canceled
 // when the call ends.
 type SharedScope interface {
-	// Shared returns the result of [VM.Scope] while a timer or continuation of an earlier call runs during this call.
+	// Shared returns the scope for timers and promise callbacks that an earlier call left behind. [VM.Scope] returns
+	// this value while such code runs.
 	Shared() any
 }
 
-// betweenCalls is the scope in which overdue timers run before a VM is lent again.
+// betweenCalls is the scope for overdue timers that run on an idle VM, just before the pool hands it out again.
 type betweenCalls struct{ vm *VM }
 
-// Shared marks the VM to be discarded. A timer has asked for a request while there is none, so the script is about to
-// get an error that would not occur on a new VM.
+// Shared marks the VM to be discarded. It is called when a timer needs the current request, but no request is in
+// progress. The script will get an error that would not occur on a new VM, and might cache that error.
 func (b betweenCalls) Shared() any {
 	b.vm.retired = true
 	return nil
@@ -55,25 +57,29 @@ func (b betweenCalls) Shared() any {
 // that would not occur on a new VM.
 func Retire(vm *VM) { vm.retired = true }
 
-// Leftovers counts the calls that have left timers or promise reactions, which may run during a later call.
+// Leftovers returns the number of calls on vm that ended with pending timers or promise callbacks. Such code may run
+// during a later call.
 func Leftovers(vm *VM) int { return vm.leftovers }
 
-// Unread is a body that depends on the running call, but that a script may keep in a module variable.
+// Unread is a body that becomes unreadable when the running call ends, unless it is buffered first. A script may keep
+// such a body in a module variable for later calls.
 type Unread interface {
 	// Open reports whether the script can still read the body.
 	Open() bool
-	// Buffer moves the rest of the body to memory, and returns its size. It fails beyond limit bytes or the deadline.
+	// Buffer reads the rest of the body into memory and returns its size. It fails if the size exceeds limit or the
+	// deadline passes.
 	Buffer(limit int64, deadline time.Time) (int64, error)
 }
 
-// TrackUnread has b buffered if it is still open when the call ends.
+// TrackUnread registers b to be buffered if it is still open when the call ends.
 func TrackUnread(vm *VM, b Unread) {
 	if _, shared := vm.scope.(SharedScope); shared {
 		vm.unread = append(slices.DeleteFunc(vm.unread, func(b Unread) bool { return !b.Open() }), b)
 	}
 }
 
-// bufferUnread keeps the open bodies of an ending call readable, or else retires the VM.
+// bufferUnread buffers the bodies that are still open at the end of a call, so that later calls can read them. If that
+// fails, it marks the VM to be discarded.
 func (vm *VM) bufferUnread() {
 	room, deadline := min(maxUnread, vm.limits.Body), time.Now().Add(unreadWait)
 	for _, b := range vm.unread {

@@ -10,8 +10,8 @@ import (
 	"github.com/dop251/goja/ast"
 )
 
-// sharedRegexes caches, for all VMs of a program, the regular expressions that its top level compiles from strings.
-// semver has 40, which take 50 ms to compile.
+// sharedRegexes caches the regular expressions that a program's top-level code compiles from strings. All VMs of the
+// program share the cache. For example, the semver package builds 40 expressions, which would cost 50 ms per VM.
 type sharedRegexes struct {
 	programs sync.Map // compiled literals, by flags and source
 	count    atomic.Int32
@@ -41,7 +41,8 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 	return p
 }
 
-// shareRegex makes the RegExp constructor copy an expression that the program has already compiled.
+// shareRegex replaces the arguments of a RegExp constructor call with a cached regular expression, so that the pattern
+// is not compiled again.
 func (vm *VM) shareRegex(call *goja.ConstructorCall, source, flags string) {
 	if vm.hooks != nil || call.NewTarget != nil && call.NewTarget != vm.regex { // share only at the top level, and not for subclasses
 		return

@@ -20,7 +20,7 @@ type writtenRegex struct {
 
 // regexMatcher holds the extra matchers for a translated regular expression.
 type regexMatcher struct {
-	*regex.Matcher                // nil without the flag d
+	*regex.Matcher                // nil without the d flag
 	linear         *regexp.Regexp // nil unless backtracking may take exponential time
 	unicode        bool           // whether it matches code points instead of code units
 }
@@ -176,7 +176,7 @@ func (vm *VM) completeMatch(m *regexMatcher, text, found goja.Value) {
 	}
 }
 
-// newRegexMatcher returns nil if source was not translated.
+// newRegexMatcher creates the extra matchers for a translated pattern. It returns nil if source was not translated.
 func newRegexMatcher(source string) *regexMatcher {
 	w, ok := regex.Original(source)
 	if !ok {

@@ -38,7 +38,7 @@ type VM struct {
 
 	own       context.Context // derived from ctx on demand, with the time limit
 	cancel    context.CancelCauseFunc
-	deadline  *time.Timer // cancels the context in own when the call times out
+	deadline  *time.Timer // cancels vm.own when the call times out
 	streaming bool        // whether the script has sent part of a response since its CPU limit restarted
 	bodies    *Bodies     // nil until the call buffers a body that may be large
 	turn      *time.Timer // expires the call's permit from Engine.turns; nil if it holds no permit
@@ -54,17 +54,17 @@ type VM struct {
 	data      []byte      // set by a program's first run; see Program.Data
 	abandoned bool        // the top level has left timers or work behind
 	dead      bool        // interrupted, overflowed or panicked: must not run again
-	retired   bool        // a call has left work unfinished: must not be lent again
+	retired   bool        // a call left work unfinished, so the pool must discard the VM
 	warning   string      // a warning about unfinished work, which the pool logs
 }
 
-// scriptMemory has the fields of a VM that refer to the runtime, and so to everything that its script has allocated.
+// scriptMemory groups the VM fields that refer to the goja runtime. These fields keep all of the script's memory alive.
 type scriptMemory struct {
 	rt           *goja.Runtime
 	hooks        []goja.Callable // indexed like Options.Hooks; nil for hooks that the module lacks
 	values       map[any]any
 	original     *goja.Object      // goja's own global object
-	regex        *goja.Object      // RegExp, once regular expressions are used
+	regex        *goja.Object      // the RegExp constructor; nil until regular expressions are used
 	written      *writtenRegex     // nil until a regular expression is translated
 	lazyBuiltins []*lazyBuiltins   // one per object with limited built-ins
 	held         []*weakRef        // WeakRefs whose targets must stay alive until the call ends
@@ -85,8 +85,8 @@ func (vm *VM) Runtime() *goja.Runtime { return vm.rt }
 // Limits returns the limits of the VM's pool, with defaults filled in.
 func (vm *VM) Limits() Limits { return vm.limits }
 
-// Member reports whether the hook at that index was found under a name from Options.Members, and so may have a
-// different signature.
+// Member reports whether the given hook is a method of the default export that is listed in Options.Members. Such a
+// method may have a different signature than the regular hook.
 func (vm *VM) Member(hook int) bool { return vm.member&(1<<hook) != 0 }
 
 // Logger returns the logger that receives this VM's console output.
@@ -116,8 +116,9 @@ func (vm *VM) Scope() any {
 	return nil
 }
 
-// Call returns the 1-based sequence number of the running call on this VM, or 0 outside a call and during a
-// continuation of an earlier one. A host object can store it to detect that the call that created it has ended.
+// Call returns the sequence number of the running call on this VM, starting at 1. It returns 0 outside a call, and
+// while a callback from an earlier call runs. A host object can store the number to detect use after its call has
+// ended.
 func (vm *VM) Call() uint64 {
 	if !vm.active || vm.foreign {
 		return 0
@@ -147,9 +148,9 @@ func (vm *VM) ContextValue(key any) any {
 	return vm.ctx.Value(key)
 }
 
-// Progress restarts the timeout of a call that has sent part of its response. It also restarts the CPU limit:
-// immediately if yielded is true, and otherwise when the script next yields to the event loop. For example, the source
-// of a stream has yielded after each chunk.
+// Progress restarts the timeout and the CPU limit of a call that has sent part of its response. Set yielded if the
+// script has just returned to the event loop, as a stream's source does after each chunk. Otherwise, the CPU limit
+// restarts only when the script next returns to the event loop.
 func (vm *VM) Progress(yielded bool) {
 	if vm.deadline != nil {
 		vm.deadline.Reset(vm.limits.Timeout)
@@ -197,7 +198,7 @@ func (vm *VM) Func(name string, arity int, fn func(goja.FunctionCall) goja.Value
 	return f
 }
 
-// HostExport returns what a script would import from a host module under that name, or undefined.
+// HostExport returns the named export of a host module, or undefined if there is none.
 func (vm *VM) HostExport(module, name string) goja.Value {
 	if vm.engine.modules[module] == nil {
 		return goja.Undefined()

@@ -11,7 +11,8 @@ import (
 	"github.com/dop251/goja/unistring"
 )
 
-// Unexported describes a variable that is named like a hook and is visible in the entry module, but is not exported.
+// Unexported describes a variable that has the same name as a hook. The variable is visible in the entry module, but is
+// not exported.
 type Unexported struct {
 	// Position is where the variable is declared. It is empty for a declaration in a third-party package.
 	Position string
@@ -23,11 +24,12 @@ type Unexported struct {
 	Bundled bool
 }
 
-// Helper describes a member that is named like a hook but is called by its own class or object.
+// Helper describes a method that has the same name as a hook. Its own class or object calls it, which suggests that it
+// is an internal helper.
 type Helper struct {
 	// Position is where the class or object is defined. It is empty for a definition in a third-party package.
 	Position string
-	// InLiteral is true if an object literal also defines a member of this name without calling it.
+	// InLiteral is true if some object literal also has a method of this name and does not call that method itself.
 	InLiteral bool
 }
 
@@ -52,8 +54,8 @@ func (p *Script) findHooks(t *tree, hooks []string) {
 	}
 }
 
-// unexported describes the unexported variable that the bundle passes to the runtime as the named hook. ok is false if
-// there is no such variable.
+// unexported returns information about the unexported variable that has the given hook name. ok is false if the bundle
+// passes no such variable to the runtime.
 func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 	var value ast.Expression
 	if test, ok := f.declared[name].(*ast.ConditionalExpression); ok {
@@ -81,19 +83,21 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 	}
 	for _, at := range f.uses[string(id.Name)] {
 		j, _ := slices.BinarySearchFunc(all, at, func(s span, at file.Idx) int { return int(s.from - at - 1) })
-		inside := j > 0 && all[j-1].has(at) // recursion, or hook = wrap(hook)
+		// A use inside the variable's own definition does not count. Examples are recursion and hook = wrap(hook).
+		inside := j > 0 && all[j-1].has(at)
 		u.Used = u.Used || !inside && (u.Bundled || f.isOwn(at))
 	}
 	return u, true
 }
 
-// isOwn reports whether a position is in the entry's own file.
+// isOwn reports whether a position is in the entry module's source file, as opposed to a file that it imports.
 func (f *hookFinder) isOwn(at file.Idx) bool {
 	name := f.position(at).Filename
 	if name != f.own || !f.original.mapped {
 		return name == f.own
 	}
-	// If the entry file only re-exports, the bundle ends with another file.
+	// f.own is the last file of a prebundled module. If the entry file contains only re-exports, that is a different
+	// file, so check the name as well.
 	return !strings.Contains(name, packagesDir) && (f.original.file == "" || path.Base(name) == path.Base(f.original.file))
 }
 
@@ -107,7 +111,7 @@ func (f *hookFinder) helper(name string) (h Helper, ok bool) {
 			h.Position = cmp.Or(f.editable(owner.from), h.Position)
 		case f.literals[owner]:
 			h.InLiteral = true
-		case f.files[f.position(owner.from).Filename] != "": // not in a package
+		case f.files[f.position(owner.from).Filename] != "": // defined in the author's code, not in a third-party package
 			return h, false
 		}
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// algorithm is a hash function. getHashes lists it under name, and the module exports it under export.
+// algorithm describes a hash function. The name field is its name in getHashes(), and the export field is the name of
+// its module export.
 type algorithm struct {
 	name, export string
 	new          func() hash.Hash
@@ -73,7 +74,7 @@ func digest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
 	return vm.ArrayBuffer(sum)
 }
 
-// methods are the functions that hashers of one VM share.
+// methods holds the JavaScript methods of hash objects. All hash objects of a VM share them.
 type methods struct{ update, digest *goja.Object }
 
 type methodsKey struct{}

@@ -78,9 +78,12 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 	return a, nil
 }
 
-// setContent sets b as the content of the Answer. It normally sets Body, but selects Pump whenever the VM is still
-// needed: if b is a script's stream, if b is a reader that may need compression, or if b comes from a fetch whose
-// request body the script is still producing.
+// setContent makes b the content of the Answer. It normally sets Body. The content is sent through Pump instead in
+// these cases:
+//
+//   - b is a stream that the script produces.
+//   - b is a reader that may need compression.
+//   - b comes from a fetch whose request body the script is still producing.
 func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 	coding := declaresCoding(a.Status, a.Header) && (b.src == nil || !b.src.coded)
 	if coding && a.copied && b.src != nil {

@@ -116,7 +116,8 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 		c.vm.ThrowType("%s: expected an options object, got %s", what, native.TypeName(options))
 	}
 	if from, ok := native.Data[*Response](obj); ok && from.status == http.StatusSwitchingProtocols {
-		r.status, r.x = from.status, from.x // frameworks copy a response to change its headers
+		// Keep the upgraded connection. Frameworks copy a response in this way to change its headers.
+		r.status, r.x = from.status, from.x
 	} else if v := obj.Get("status"); v != nil && !goja.IsUndefined(v) {
 		r.status = c.statusArg(what, v)
 	}
@@ -196,7 +197,7 @@ func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 	}
 	location := target.String()
 	if strings.ContainsFunc(location, func(c rune) bool { return c > unicode.MaxASCII }) {
-		if u, err := parseURL(location); err == nil { // a host needs Punycode, not escapes
+		if u, err := parseURL(location); err == nil { // parsing converts a non-ASCII host to Punycode
 			location = u.String()
 		}
 	}

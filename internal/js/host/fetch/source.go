@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// exchange is an outgoing request and its response. It is canceled when its timeout expires. Unless keep was called, it
-// is also canceled when the hook call ends.
+// exchange is an outgoing request and its response. It is canceled when its timeout expires. It is also canceled when
+// the hook call ends, unless [exchange.keep] was called.
 type exchange struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
@@ -143,7 +143,7 @@ func (s *source) all(limit int64, bodies *js.Bodies) ([]byte, error) {
 	if s.size > limit {
 		return nil, s.tooLarge(limit)
 	}
-	data, err := native.ReadAll(io.LimitReader(bodies.Reader(s), max(limit, limit+1)), s.size) // limit+1 may overflow
+	data, err := native.ReadAll(io.LimitReader(bodies.Reader(s), max(limit, limit+1)), s.size) // max guards against overflow
 	if err == nil && int64(len(data)) > limit {
 		err = s.tooLarge(limit)
 	}
