@@ -14,7 +14,8 @@ import (
 // envfileUsage is the help of --envfile for the commands that have a default.
 const envfileUsage = envfile.Usage + ` (default: the project's .env; "" for none)`
 
-// findEnv returns the nearest .env file in or above dir, or "". It looks only within roots and the working directory.
+// findEnv returns the nearest .env file in or above dir, or "". Outside roots and the working directory, the file
+// must be next to a resources.yaml.
 func findEnv(dir string, roots []string) string {
 	dir, _ = filepath.Abs(dir) // on error, dir is empty and matches no root
 	contains := func(root string) bool {
@@ -22,7 +23,10 @@ func findEnv(dir string, roots []string) string {
 		rel, err := filepath.Rel(root, dir)
 		return err == nil && filepath.IsLocal(rel)
 	}
-	for last := ""; dir != last && (contains(".") || slices.ContainsFunc(roots, contains)); last, dir = dir, filepath.Dir(dir) {
+	for last := ""; dir != last; last, dir = dir, filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "resources.yaml")); err != nil && !contains(".") && !slices.ContainsFunc(roots, contains) {
+			continue
+		}
 		name := filepath.Join(dir, ".env")
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
 			return name

@@ -26,6 +26,11 @@ func keyToMake(k *resource.Kind) (allowed, required []string) {
 	return allowed, without(required, "name")
 }
 
+// needsValue reports whether the input is a key or a token whose value must be generated.
+func (in *input) needsValue() bool {
+	return bearer(in.kind) && in.word("hash") == "" && in.word("value") == ""
+}
+
 // runCreateKey creates a key or a token and prints it. The server gets its hash, so that only whoever runs the
 // command ever sees the text.
 func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
@@ -35,7 +40,7 @@ func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, i
 	if err := in.kind.CheckKey(in.key()); err != nil {
 		return fmt.Errorf("input error: %w", err)
 	}
-	if in.word("hash") != "" || in.word("value") != "" { // somebody has the text already
+	if !in.needsValue() {
 		if err := in.hashValue(in.word("value")); err != nil {
 			return err
 		}
@@ -56,7 +61,11 @@ func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, i
 	fmt.Fprintln(s.stderr, "keep the value: it is not stored, and cannot be shown again")
 	delete(in.values, "hash")
 	in.values["value"] = quote(text)
-	err = s.print(in.kind, in.render(map[string]string{"namespace": string(quote(in.key().Namespace))}))
+	if s.flags.output == formatValue {
+		_, err = fmt.Fprintln(s.stdout, text)
+	} else {
+		err = s.print(in.kind, in.render(map[string]string{"namespace": string(quote(in.key().Namespace))}))
+	}
 	if err == nil {
 		return nil
 	}

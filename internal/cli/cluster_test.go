@@ -54,7 +54,7 @@ func TestCluster(t *testing.T) {
 		"status, as JSON":       {"status", 0, "", `"faultTolerance": `, ""},
 		"restore, perhaps":      {"restore x", 1, "", "", "back up the current data, then confirm with --yes"},
 		"restore what is not":   {"restore FILES/missing --yes", 1, "", "", "no such file"},
-		"a topic that is none":  {"cluster explode", 3, "", "", "unknown command \"explode\" for \"dgate-cli cluster\""},
+		"a topic that is none":  {"cluster explode", 3, "", "", "No help topic for 'explode'"},
 		"completion of members": {"__complete cluster remove ␣", 0, "", "n2\tname-n2 10.0.0.2:7373\n", ""},
 	}
 	for name, tt := range tests {

@@ -33,6 +33,9 @@ func (p Program) Complete(ctx context.Context, args []string, word string) ([]co
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
+	if strings.Contains(word, "=") && !strings.HasPrefix(word, "-") {
+		last = 0 // Caddy's bash script would repeat the field name, as in service=service=shop
+	}
 	return lines[:last], cobra.ShellCompDirective(directive)
 }
 

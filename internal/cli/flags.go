@@ -42,9 +42,10 @@ const (
 	formatYAML   = "yaml"
 	formatTable  = "table"
 	formatSource = "source" // what a field has that is a file; only get knows it
+	formatValue  = "value"  // only the generated key or token
 )
 
-var formats = []string{formatJSON, formatYAML, formatTable, formatSource}
+var formats = []string{formatJSON, formatYAML, formatTable, formatSource, formatValue}
 
 // register adds the flags. What the environment has is not a default, since help would show it.
 func (f *flags) register(set *pflag.FlagSet, getenv func(string) string) {
@@ -53,7 +54,7 @@ func (f *flags) register(set *pflag.FlagSet, getenv func(string) string) {
 	set.StringVarP(&f.auth, "auth", "a", "", "`user:password` for the admin API; prompts if the password is omitted (env DGATE_ADMIN_AUTH)")
 	set.StringVar(&f.token, "token", "", "bearer `token` for the admin API (env DGATE_ADMIN_TOKEN)")
 	set.StringVarP(&f.namespace, "namespace", "n", "", "`namespace` of the resource; * lists all")
-	set.StringVarP(&f.output, "output", "o", formatJSON, "output `format`: json, yaml or table, or source for module get; on a terminal, lists default to table")
+	set.StringVarP(&f.output, "output", "o", formatJSON, "output `format`: json, yaml or table; source for module get; value for a new key or token; on a terminal, lists default to table")
 	set.BoolVarP(&f.follow, "follow", "f", follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
 	set.BoolVarP(&f.verbose, "verbose", "V", false, "print a line for each request")
 	set.BoolVarP(&f.version, "version", "v", false, "print the version")

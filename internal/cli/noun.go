@@ -140,7 +140,8 @@ func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 					return err
 				}
 			}
-			if err := s.checkOutput(shown); err != nil {
+			printsValue := s.flags.output == formatValue && v.name == "create" && in.needsValue()
+			if err := s.checkOutput(shown); err != nil && !printsValue {
 				return err
 			}
 			client, err := s.client(cmd.Flags().Changed)

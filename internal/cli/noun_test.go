@@ -14,12 +14,15 @@ func TestGeneratedValueIsShown(t *testing.T) {
 	sh := newShell(t, nil)
 	sh.must(t, "consumer mk ada")
 	for kind, field := range map[string]string{"key": "consumer=ada", "token": "role=read"} {
-		for _, format := range []string{"json", "yaml", "table"} {
+		for _, format := range []string{"json", "yaml", "table", "value"} {
 			name := strings.Repeat(format, 10) // the value is wider than a table cell
 			got := sh.run(t, kind+" mk "+name+" "+field+" -o "+format)
 			hash, err := resource.HashValue(regexp.MustCompile(`dgate_\w+`).FindString(got.Stdout))
 			if err != nil || !strings.Contains(sh.run(t, kind+" get "+name).Stdout, hash) {
 				t.Errorf("%s as %s: %+v, %v", kind, format, got, err)
+			}
+			if format == "value" && !regexp.MustCompile(`^dgate_\w+\n$`).MatchString(got.Stdout) {
+				t.Errorf("%s: want only the value, got %q", kind, got.Stdout)
 			}
 		}
 		r, closed := io.Pipe()
@@ -70,6 +73,12 @@ func TestVerbDryRun(t *testing.T) {
 
 func TestCompleteNames(t *testing.T) {
 	sh := shellWithResources(t)
+	program := cli.Program{Getenv: func(string) string { return "" }}
+	for word, want := range map[string]int{"s": 1, "name=s": 0} {
+		if got, _ := program.Complete(t.Context(), []string{"svc", "get", "--admin", sh.url}, word); len(got) != want {
+			t.Errorf("%s as a Caddy command: %q, want %d", word, got, want)
+		}
+	}
 	for line, want := range map[string]string{
 		"svc get s":                    "shop\n:4",
 		"svc get -V -n prod s":         "stock\n:4",
@@ -97,6 +106,8 @@ func TestCommandSuggestions(t *testing.T) {
 	}{
 		{"-n prod get routes", "did you mean route list?", 1},
 		{"describe svc shop", "did you mean service get?", 1},
+		{"route delete -f resources.yaml", "diff --prune -f resources.yaml", 1},
+		{"key get k -o value", "is for key create", 1},
 		{"route describe r", "did you mean get?", 3},
 		{"route create -f resources.yaml", "run dgate-cli apply -f resources.yaml", 1},
 	} {

@@ -28,6 +28,9 @@ func sourceField(kind *resource.Kind) *resource.Field {
 // checkOutput refuses an output that a command does not have, before it does anything. kind is nil
 // for what does not show one resource.
 func (s *session) checkOutput(kind *resource.Kind) error {
+	if s.flags.output == formatValue {
+		return fmt.Errorf("output %s is for key create and token create, when they generate the value", formatValue)
+	}
 	if s.flags.output != formatSource || (kind != nil && sourceField(kind) != nil) {
 		return nil
 	}
@@ -56,9 +59,9 @@ func toSource(kind *resource.Kind, data json.RawMessage) ([]byte, error) {
 }
 
 // end writes what follows every success: an extra newline, as it always did, unless what was
-// printed is a file.
+// printed is a file or a bare value.
 func (s *session) end() error {
-	if s.flags.output == formatSource {
+	if s.flags.output == formatSource || s.flags.output == formatValue {
 		return nil
 	}
 	_, err := fmt.Fprintln(s.stdout)

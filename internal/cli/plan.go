@@ -80,7 +80,14 @@ func (s *session) showChange(action, kind string, key map[string]string, fields 
 	}
 	fmt.Fprintf(s.stdout, "%s %s\n", sign, nameOf(kind, key))
 	for _, d := range fields {
-		fmt.Fprintf(s.stdout, "    %s\n", describe(kind, d))
+		text := describe(kind, d)
+		if s.terminal {
+			text = strings.ReplaceAll(text, "0001-01-01T00:00:00Z", "(none)")
+			if kind == "namespace" && key["name"] == resource.DefaultNamespace && d.Field == "tags" && string(d.Old) == `["default"]` {
+				text += "  # DGate added this tag at its first start"
+			}
+		}
+		fmt.Fprintf(s.stdout, "    %s\n", text)
 		for line := range strings.Lines(d.Lines) {
 			fmt.Fprintf(s.stdout, "        %s\n", oneLine(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")))
 		}

@@ -27,11 +27,17 @@ func noTopic(parent *cobra.Command, word string) error {
 	if !slices.Contains(names, near) {
 		near = resource.Nearest(word, names)
 	}
+	if !isTerminal(parent.ErrOrStderr()) { // scripts may match the released message
+		return exitError{exitNoTopic, withSuggestion("No help topic for '"+word+"'", near)}
+	}
 	return exitError{exitNoTopic, unknownCommand(parent, word, near)}
 }
 
 func unknownCommand(parent *cobra.Command, word, suggestion string) string {
-	text := fmt.Sprintf("unknown command %q for %q", word, parent.CommandPath())
+	return withSuggestion(fmt.Sprintf("unknown command %q for %q", word, parent.CommandPath()), suggestion)
+}
+
+func withSuggestion(text, suggestion string) string {
 	if suggestion != "" {
 		text += "; did you mean " + suggestion + "?"
 	}
@@ -62,6 +68,10 @@ func (s *session) warnAboutFile(cmd *cobra.Command, args []string) {
 		return arg == "-" || !strings.Contains(arg, "=") && slices.Contains([]string{".", ".yaml", ".yml", ".json"}, filepath.Ext(arg))
 	}
 	if i := slices.IndexFunc(args, isFile); i >= 0 && cmd.Flags().Changed("follow") {
-		fmt.Fprintf(s.stderr, "warning: -f means --follow here; to apply a resource file, run %s apply -f %s\n", s.program.Name, oneLine(args[i]))
+		advice := "to apply a resource file, run %s apply -f %s\n"
+		if cmd.Name() == "delete" {
+			advice = "delete resources by name, or remove them from the file and review %s diff --prune -f %s\n"
+		}
+		fmt.Fprintf(s.stderr, "warning: -f means --follow here; "+advice, s.program.Name, oneLine(args[i]))
 	}
 }

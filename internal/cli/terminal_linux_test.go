@@ -11,6 +11,7 @@ func TestTablesOnTerminal(t *testing.T) {
 	sh := newShell(t, nil)
 	sh.run(t, "service create s urls=http://a.test requestTimeout=2m connectTimeout=1500ms")
 	sh.run(t, `route create r paths=/r methods=GET service=s use:=[{"cache":{"ttl":"1h"}},{"caddy":"abort","guard":true}]`)
+	sh.must(t, "token create t role=read")
 	for _, tt := range []struct{ line, terminal, pipe string }{
 		{"service list", " 2m", `"requestTimeout": 120000000000`},
 		{"service list -o table", " 1.5s", " 2m0s"},
@@ -21,6 +22,8 @@ func TestTablesOnTerminal(t *testing.T) {
 		{"service list -o yaml", "connectTimeout: 1.5s", "connectTimeout: 1500000000"},
 		{"consumer create ada", `"namespace": "default"`, `"namespace": ""`},
 		{"consumer delete ada --dry-run", "; 0 unchanged", "; 0 resources are as listed"},
+		{"namespace set default tags=a --dry-run", "DGate added this tag", "default → a\n"},
+		{"token set t expiresAt=2999-01-01 --dry-run", "(none) → 2999", "Z → 2999"},
 		{"status", "NAME  ", `"members"`},
 	} {
 		terminal, screen := openTerminal(t)
