@@ -24,13 +24,13 @@ type hookFinder struct {
 	hooks []string
 
 	exported, declared map[string]ast.Expression // the objects that the bundle passes to the runtime
-	own                string                    // the entry's own file
-	generated          span                      // code that the author has not written
-	ignored            map[ast.Expression]bool   // operands whose value is neither called nor passed on
+	own                string                    // name of the entry module's source file
+	generated          span                      // the most recent range of generated code, which is skipped
+	ignored            map[ast.Expression]bool   // references that do not count as uses, as in typeof x
 
 	definitions map[string][]span // where each variable or global is defined
 	uses        map[string][]file.Idx
-	imports     map[string][]file.Idx // x.name, which is how esbuild reads an import from a CommonJS module
+	imports     map[string][]file.Idx // positions of x.name, the form that esbuild gives to CommonJS imports
 
 	classes   []span                    // the classes that enclose the current node
 	owners    map[string][]span         // the classes and objects that define a member
@@ -68,7 +68,7 @@ func (f *hookFinder) ignore(operands ...ast.Expression) {
 	}
 }
 
-// define records the variables of a binding or an assignment.
+// define records the definition of each variable that a declaration or assignment sets.
 func (f *hookFinder) define(target, whole ast.Node) {
 	eachBound(target, func(id *ast.Identifier) {
 		if assignment, ok := whole.(*ast.AssignExpression); ok {
@@ -92,7 +92,9 @@ func (f *hookFinder) visit(node any) {
 	case *ast.FunctionDeclaration:
 		f.define(n.Function.Name, n)
 	case *ast.Binding:
-		if n.Initializer != nil { // esbuild may hoist the declaration; the assignment then follows
+		// Skip a declaration without an initializer. esbuild may have hoisted it, in which case a later assignment is
+		// the real definition.
+		if n.Initializer != nil {
 			f.define(n.Target, &ast.AssignExpression{Left: n.Target, Right: n.Initializer})
 		}
 	case *ast.AssignExpression:
@@ -143,7 +145,8 @@ func (f *hookFinder) read(n *ast.DotExpression) {
 		f.use(f.uses, &n.Identifier, n)
 	case !self:
 		f.use(f.imports, &n.Identifier, n)
-	case !f.assigned[name].has(n.Identifier.Idx): // this.hook = this.hook.bind(this) is part of its definition
+	case !f.assigned[name].has(n.Identifier.Idx):
+		// This case excludes reads within an assignment to the same member, such as this.hook = this.hook.bind(this).
 		f.use(f.selfReads, &n.Identifier, n)
 	}
 }
@@ -167,7 +170,8 @@ func (f *hookFinder) assignment(n *ast.AssignExpression) {
 	switch {
 	case isNamed(object, runtimeParam) && name == "exported":
 		f.generated, f.exported = spanOf(n), members(n.Right)
-	case isNamed(object, runtimeParam) && name == "declared": // this code is appended to the entry, so it maps to the entry's file
+	case isNamed(object, runtimeParam) && name == "declared":
+		// This assignment was appended to the entry module, so its source position identifies that module's file.
 		f.generated, f.declared, f.own = spanOf(n), members(n.Right), f.position(n.Idx0()).Filename
 	case !f.relevant(name):
 	case isGlobalObject(object):
@@ -192,7 +196,7 @@ func (f *hookFinder) call(n *ast.CallExpression) {
 		f.ignore(n.ArgumentList[0])
 	case id != nil && strings.HasPrefix(string(id.Name), "__export"):
 		f.generated = spanOf(n)
-	case isGlobalObject(n.ArgumentList[0]): // Object.defineProperty, Object.assign
+	case isGlobalObject(n.ArgumentList[0]): // as in Object.defineProperty(globalThis, ...) or Object.assign(globalThis, ...)
 		f.record(f.definitions, keyName(n.ArgumentList[1]), n)
 		for name, value := range members(n.ArgumentList[1]) {
 			f.setGlobal(unistring.String(name), value, value)
