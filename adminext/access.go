@@ -45,8 +45,9 @@ func visitOf(r *http.Request) (v visit, site bool) {
 	return v, site
 }
 
-// identify sets c.rights to the caller's permissions. A caller with a stored token gets the role of that token. Any
-// other caller gets full access, because either it has already been authenticated or no authentication is required.
+// identify sets c.rights to the caller's permissions. A caller with a stored token gets the role of that token. An
+// expired or unknown bearer token is rejected, unless it was meant for an earlier handler. Any other caller gets full
+// access, because either it has already been authenticated or no authentication is required.
 func (c *call) identify() error {
 	c.rights = rights{Author: author(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
 	v, _ := visitOf(c.r)

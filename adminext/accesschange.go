@@ -9,7 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// admit rejects a request whose token does not suffice for the endpoint.
+// admit returns an error unless the caller has the permission that e requires. For a dry run, the lower permission
+// e.dryRun is enough; admit sets c.review if the caller relies on that.
 func (c *call) admit(e endpoint) error {
 	err := c.rights.meet(e.need)
 	if err == nil || e.dryRun == 0 {
@@ -78,8 +79,8 @@ func (c *call) keep(asked *change.Change) bool {
 	if data, err := resource.Encode(after); err != nil || !bytes.Equal(data, record.Data) {
 		return false
 	}
-	// A dry run by a read token keeps the original object. Preview redacts the private key, and tells the caller that
-	// the key was not compared.
+	// In a dry run by a read token, leave asked.Object unredacted. Writer.Preview redacts the private key itself, and
+	// tells the caller that the key was not compared.
 	if !c.review {
 		asked.Object = obj
 	}

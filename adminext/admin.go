@@ -56,8 +56,9 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 var ErrNoStore = refuse(http.StatusServiceUnavailable, resource.Internal,
 	"no dgate app is configured; put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}")
 
-// appLookup returns a function that finds the dgate app of the running config. The app must be looked up for each
-// request. After a failed reload, the context that this module was provisioned with belongs to a config that never ran.
+// appLookup returns a function that finds the dgate app of the running config. The function prefers Caddy's active
+// context to own, the context that this module was provisioned with: after a failed reload, own belongs to a config
+// that never ran. The app must therefore be looked up for each request.
 func appLookup(own caddy.Context) func() (App, error) {
 	return func() (App, error) {
 		switch active := caddy.ActiveContext(); {

@@ -26,7 +26,8 @@ type App interface {
 	Writer() *change.Writer
 	// Barrier returns once this node has applied everything committed before the call.
 	Barrier(ctx context.Context) error
-	// Ready returns nil if requests can be served. An error with the code no_leader is reported separately.
+	// Ready returns nil if requests can be served. If the error has the code no_leader, /readyz reports the status "no
+	// leader" instead of "not ready".
 	Ready(ctx context.Context) error
 	// Status describes this node and its local view of the cluster, without members. It may be called before State.
 	Status(ctx context.Context) (Status, error)

@@ -138,7 +138,7 @@ func (c *call) restoreWarnings(backup io.Reader) ([]string, error) {
 	return append(unreadable, revived...), cmp.Or(err, failed)
 }
 
-// stickyErrorReader is a reader with a sticky error: after one read fails, all later reads return the same error.
+// stickyErrorReader remembers the first error from r, and returns it from all later reads.
 type stickyErrorReader struct {
 	r   io.Reader
 	err error

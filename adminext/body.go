@@ -34,9 +34,9 @@ func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) 
 	deadline := http.NewResponseController(w)
 	body := http.MaxBytesReader(w, r.Body, limit)
 	data, err := io.ReadAll(&deadlineReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
-	// The body has been read, so move the read deadline far ahead. Otherwise it could cancel the request while the
-	// change is being applied. Clearing the deadline would not work, because a site would then reapply its read_body
-	// timeout. The call fails only if the writer does not support deadlines.
+	// The body has been read, so move the read deadline far ahead. If the deadline expired, net/http could cancel the
+	// request while the change is being applied. Clearing the deadline would not work, because a site would then
+	// reapply its read_body timeout. SetReadDeadline fails only if w does not support deadlines.
 	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour))
 	var over *http.MaxBytesError
 	switch {

@@ -97,7 +97,8 @@ func parsePreconditions(h http.Header) (preconditions, error) {
 	return preconditions{match, noneMatch}, nil
 }
 
-// read evaluates the preconditions of a GET. If unchanged is true, the response is 304.
+// read evaluates the preconditions of a GET against the resource's version. If unchanged is true, the caller must
+// respond with 304.
 func (p preconditions) read(version uint64) (unchanged bool, err error) {
 	if p.match.given && !p.match.has(version) {
 		return false, resource.Errorf(resource.PreconditionFailed, "the resource is not at that version")

@@ -238,7 +238,7 @@ func (c *call) removeAll(of resource.Key) error {
 		result, err := c.app.Writer().Apply(c.r.Context(), changes...)
 		c.written = max(c.written, result.Index)
 		c.warnInHeader(result.Warnings)
-		// NotFound means that a document was deleted concurrently.
+		// NotFound means that another client deleted one of these documents first. The next pass lists the rest again.
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return err
 		}

@@ -32,8 +32,9 @@ func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
 	return slices.ContainsFunc(lists, authenticates)
 }
 
-// authenticates reports whether any route has an authenticator. It ignores the routes after the one that is being
-// provisioned. That route is the first whose handlers are still raw JSON.
+// authenticates reports whether routes has an authenticator in or before the route that is being provisioned. Caddy
+// provisions routes in order and then clears their HandlersRaw, so the search stops after the first route that still
+// has HandlersRaw.
 func authenticates(routes caddyhttp.RouteList) bool {
 	for _, route := range routes {
 		if slices.ContainsFunc(route.Handlers, authenticator) || slices.ContainsFunc(route.HandlersRaw, rawAuthenticator) {

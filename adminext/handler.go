@@ -42,7 +42,8 @@ type call struct {
 	r     *http.Request
 	log   *zap.Logger
 	index uint64 // the response reflects at least this log index
-	// written is the log index of the request's own change. It is set when the response may also reflect later changes.
+	// written is the log index of the request's own change, or 0. X-DGate-Index prefers it to the index field, which
+	// may also cover later changes by other clients.
 	written uint64
 
 	rights rights // the caller's permissions
@@ -198,7 +199,8 @@ type endpoint struct {
 	run func(*call) (*reply, error)
 	// need is the permission that the caller must have.
 	need need
-	// dryRun is the permission required for requests with dryRun=true. If it is zero, the need field applies.
+	// dryRun is a lower permission that is enough for requests with dryRun=true. If it is zero, dry runs require the
+	// same permission as other requests.
 	dryRun need
 	// alive is true if the endpoint works without opening the store.
 	alive bool

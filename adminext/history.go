@@ -58,8 +58,8 @@ func shown(t *state.Transaction) resource.Transaction {
 	return one
 }
 
-// listHistory lists transactions, newest first. A transaction is listed whole even if only one of its changes matches
-// the filter.
+// listHistory lists transactions, newest first. The filter selects transactions, not changes: if one change matches,
+// the transaction's other changes are listed too, up to maxListed and as far as the caller may see them.
 func listHistory(c *call) (*reply, error) {
 	before, err := c.number("before", 0)
 	if err != nil {

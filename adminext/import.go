@@ -130,7 +130,7 @@ func (u upload) convert() (found converted, err error) {
 		found, err = u.fromResourceFile()
 	}
 	switch {
-	case err != nil && found.format == "openapi": // the error names the request field to set
+	case err != nil && found.format == "openapi": // the error names the missing "upstream" field
 		return found, resource.ValidationError(err)
 	case err != nil:
 		return found, resource.Errorf(resource.BadRequest, "%v", err)

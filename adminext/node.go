@@ -105,7 +105,7 @@ func title(role string) string {
 	return strings.ToUpper(role[:1]) + role[1:]
 }
 
-// health is the body of the health checks. The JSON fields are sorted.
+// health is the response body of the probes. Its fields are in alphabetical order, so that the JSON keys are too.
 type health struct {
 	Error   string `json:"error,omitempty"`
 	Status  string `json:"status"`
@@ -177,7 +177,7 @@ func (c *call) notReady(err error) *reply {
 		if text := err.Error(); text != noLeader {
 			body.Error = text
 		}
-	case code == resource.Internal: // probes are frequent, so a higher level would flood the log
+	case code == resource.Internal: // log at debug level, because frequent probes would flood the log
 		c.log.Debug("not ready", zap.Error(err))
 	default:
 		body.Error = err.Error()

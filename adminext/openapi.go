@@ -26,7 +26,7 @@ type operation struct {
 // responses maps statuses to the content by media type, or to nil if there is no body.
 type responses map[int]object
 
-// parameters are the query parameters and, with a capital letter, the request headers.
+// parameters holds the type and description of each query parameter and request header. Header names are capitalized.
 var parameters = map[string]struct{ typ, help string }{
 	"after":         {"string", "Continue after the document with this id."},
 	"author":        {"string", "Only changes by this author."},
@@ -71,7 +71,8 @@ func resourceSchema(*call) (*reply, error) {
 	return jsonReply(http.StatusOK, json.RawMessage(data)), err
 }
 
-// openAPI describes all endpoints, and fails if one has no operation.
+// openAPI responds with the OpenAPI description of the admin API. It fails if operations.go does not describe every
+// endpoint.
 func openAPI(c *call) (*reply, error) {
 	d := describer{schemas.NewSet("#/components/schemas/")}
 	if err := d.DefineSteps(); err != nil {
@@ -83,7 +84,8 @@ func openAPI(c *call) (*reply, error) {
 	}
 	for name, e := range endpoints() {
 		method, path, _ := strings.Cut(name, " /"+prefix)
-		// If only one segment follows the kind, it holds the last field of the key, not the namespace. See keyV1.
+		// endpoints calls the first segment after the kind {namespace}. If the path ends there, that segment really
+		// holds the last field of the key, such as the name (see keyV1), so rename it.
 		if list, ok := strings.CutSuffix(path, "/{namespace}"); ok {
 			fields := resource.MustKind(strings.TrimPrefix(list, "/api/v1/")).KeyFields()
 			path = list + "/{" + fields[len(fields)-1] + "}"

@@ -15,11 +15,11 @@ type quirk struct {
 	byPath bool
 	// absent is the status of a DELETE of a missing resource.
 	absent int
-	// listsAll makes a listing without a namespace cover all namespaces.
+	// listsAll makes a listing cover all namespaces if the request names none and there is no default namespace.
 	listsAll bool
 }
 
-// quirks lists the kinds that deviate.
+// quirks holds the kinds whose v1 endpoints differ from the defaults in quirkOf.
 var quirks = map[string]quirk{
 	"service":    {deleted: http.StatusNoContent},
 	"collection": {byPath: true},

@@ -38,7 +38,8 @@ func textReply(status int, text string) *reply {
 	return rep
 }
 
-// objectBody is the envelope of one resource. The JSON fields of envelopes are sorted.
+// objectBody is the JSON envelope of a response with one value. Its fields, like those of listBody, are in alphabetical
+// order, so that the JSON keys are too.
 type objectBody struct {
 	Data     any      `json:"data"`
 	Status   int      `json:"status_code"`
@@ -70,7 +71,8 @@ func okReply(data any, err error) (*reply, error) {
 	return dataReply(http.StatusOK, data, nil), nil
 }
 
-// write sends the response. Content-Length is set so that HEAD has it too.
+// write sends the response, with index as X-DGate-Index. It sets Content-Length explicitly, so that responses to HEAD
+// requests include that header.
 func (rep *reply) write(w http.ResponseWriter, index uint64) {
 	if rep.sent {
 		return

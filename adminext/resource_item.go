@@ -60,7 +60,8 @@ func (c *call) decodeItem() (resource.Object, error) {
 	return obj, c.adopt(obj)
 }
 
-// adopt sets an object's key from the path. Key fields in the body must match it.
+// adopt sets the key of obj from the request's path. It returns an error if a key field in the body contradicts the
+// path.
 func (c *call) adopt(obj resource.Object) error {
 	var errs []error
 	for i, value := range c.kind.KeyValues(obj.Key()) {

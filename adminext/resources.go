@@ -117,7 +117,7 @@ func marshal(record state.Record) (json.RawMessage, error) {
 	return resource.Marshal(obj)
 }
 
-// put stores an object whose key is complete.
+// put stores obj if the request's preconditions hold. The caller must have filled in the default namespace.
 func (c *call) put(obj resource.Object) (change.Result, error) {
 	cond, err := c.condition(obj.Key())
 	if err != nil {
@@ -136,7 +136,7 @@ func (c *call) warn(warnings []string) {
 	}
 }
 
-// remove deletes a resource whose key is complete.
+// remove deletes a resource if the request's preconditions hold. The caller must have filled in the default namespace.
 func (c *call) remove(key resource.Key) error {
 	cond, err := c.condition(key)
 	if err != nil {

@@ -138,8 +138,8 @@ func fromBrowser(r *http.Request) bool {
 	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != ""
 }
 
-// rebindingSafe reports whether a host is localhost or an IP address. The owner of any other name could point it here
-// after a page has loaded (DNS rebinding).
+// rebindingSafe reports whether a host is localhost or an IP address. Any other name allows DNS rebinding: its owner
+// could serve a page, and then point the name at this server so that the page can call the API.
 func rebindingSafe(hostport string) bool {
 	host := (&url.URL{Host: hostport}).Hostname()
 	_, err := netip.ParseAddr(host)

@@ -78,7 +78,7 @@ func usageReport(c *call) (*reply, error) {
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(c.shownIndex(), 10))
-	out := bufio.NewWriterSize(c.w, 64<<10) // Flush returns the first error
+	out := bufio.NewWriterSize(c.w, 64<<10) // writes need no error checks: Flush returns the first error
 	write, end := encoder(out)
 	for len(page) > 0 {
 		for i := range page {

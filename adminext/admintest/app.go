@@ -41,7 +41,7 @@ type App struct {
 	ReadyError, BarrierError, OpenError error
 	// Leaderless hides the leader.
 	Leaderless bool
-	// Waiting, if set, is closed when a request is about to wait for something.
+	// Waiting, if set, is closed by State, which a request calls before it waits for an index or a leader.
 	Waiting chan struct{}
 	// Others records cluster operations.
 	Others *Cluster

@@ -118,8 +118,8 @@ func (b *requestBody) receive(f *frame) {
 		b.err = tooLarge("request", limit)
 		return
 	}
-	// The read blocks on the client and cannot be canceled, so it runs in a goroutine and the hook can end without
-	// it.
+	// Reading blocks on the client and cannot be canceled. Read in a goroutine, so that a hook that times out or is
+	// canceled does not have to wait for the client.
 	type result struct {
 		data []byte
 		err  error

@@ -35,8 +35,8 @@ func (f *frame) decode(raw []byte, encodings []string, limit int64) (data []byte
 	bodies := f.vm.Bodies()
 	f.vm.Blocking(func() {
 		data, err = decode(raw, encodings, limit, bodies)
-		// A script must hold one of a limited number of slots to process a large body. vm.Blocking has released this
-		// script's slot. Add(0) reacquires a slot before the script resumes.
+		// A script must hold one of a limited number of slots to process a large body, and vm.Blocking has released
+		// this script's slot. Adding 0 bytes charges nothing, but reacquires a slot before the script resumes.
 		bodies.Add(0)
 	})
 	return data, err

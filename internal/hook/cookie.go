@@ -27,7 +27,7 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 		}
 		f.cookieOptions(cookie, options)
 	}
-	head, attributes, _ := strings.Cut(cookie.String(), "=") // http.Cookie would drop characters from the value
+	head, attributes, _ := strings.Cut(cookie.String(), "=") // insert value ourselves: http.Cookie would drop characters from it
 	h := f.s.w.Header()
 	h["Set-Cookie"] = append(h["Set-Cookie"], head+"="+value+attributes)
 	return f.response()

@@ -134,7 +134,6 @@ func (v *ctxView) Delete(key string) bool {
 // Keys implements goja.DynamicObject. It determines the output of JSON.stringify(ctx).
 func (v *ctxView) Keys() []string { return []string{"id"} }
 
-// context returns the ctx object.
 func (f *frame) context() *goja.Object {
 	if f.ctxObj == nil {
 		f.ctxObj = f.object((*ctxView)(f))

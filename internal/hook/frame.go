@@ -10,8 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 )
 
-// frame binds a Scope to one VM. While a hook runs, its frame is the VM's current scope. A view has expired when its
-// frame is no longer current. A frame never moves to another VM, because objects on the first VM may still point to it.
+// frame binds a Scope to one VM. While a hook runs, vm.Scope returns the hook's frame. Views, such as the ctx and
+// request objects, point to their frame and throw once it is no longer the VM's scope. A frame is never reused on
+// another VM, because views on the first VM may still point to it.
 type frame struct {
 	s  *Scope
 	vm *js.VM
@@ -61,9 +62,9 @@ func (f *frame) Namespace() string {
 // not access the request.
 func (f *frame) Loops() []string { return f.loops }
 
-// shared is the scope for callbacks that an earlier request left pending on the VM. Such a callback can access the
-// current request only through objects that were passed to it, for example in a job queue. It may still use fetch and
-// the namespace's data, because the running hook may be awaiting its result.
+// shared is the VM's scope while a callback left pending by an earlier request runs during the hook of f. Such a
+// callback can access f's request only through objects that the hook passed to it, for example in a job queue. The
+// callback may still use fetch and the namespace's data, because the hook may be awaiting its result.
 type shared struct{ f *frame }
 
 // Shared implements [js.SharedScope].

@@ -17,9 +17,9 @@ type late struct {
 	run      *js.Run // the call that continues in the background; nil until the hook ends
 	promises []goja.Value
 
-	// These fields are used if the call has its own context, which can outlive the request. The cancel function cancels
-	// that context. Cancellation of the request propagates to it until the released flag is set or attached() is
-	// called.
+	// The next three fields apply if the hook runs in its own context, which can outlive the request (see enter).
+	// cancel cancels the hook's context. Canceling the request does so too, until that link is cut, either by setting
+	// released or by calling attached, the stop function from context.AfterFunc.
 	cancel   context.CancelCauseFunc
 	attached func() bool
 	released atomic.Bool
@@ -70,7 +70,8 @@ func (l *late) onDisconnect(fn func()) {
 	l.watches = append(l.watches, context.AfterFunc(l.f.s.r.Context(), fn))
 }
 
-// answered stops watching for a client disconnect once the hook has ended.
+// answered is called when the hook has ended, and stops watching for a client disconnect. If no background work
+// follows, it also cancels the hook's context. l may be nil.
 func (l *late) answered() {
 	if l == nil {
 		return

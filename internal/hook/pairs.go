@@ -13,7 +13,7 @@ type pairs struct {
 	write func(rawQuery string) // receives the query string after each change; may be nil
 }
 
-// pair is one parameter. raw is its original encoding, or empty after a change.
+// pair is one query parameter. raw is its original "name=value" text, or empty if a script has set the parameter.
 type pair struct {
 	name, value string
 	raw         string

@@ -239,7 +239,8 @@ func queryJSON(c *vmCache, call goja.FunctionCall) goja.Value {
 	obj, p := c.rt.NewObject(), c.queryOf(call.This).pairs
 	for _, name := range p.names() {
 		value, _ := p.get(name)
-		// Set would treat __proto__ as the prototype. This cannot fail on a new plain object.
+		// Avoid obj.Set, which would treat a parameter named __proto__ as the prototype. DefineDataProperty cannot fail
+		// on a new plain object.
 		_ = obj.DefineDataProperty(name, c.str(value), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE)
 	}
 	return obj

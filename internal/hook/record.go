@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// field is one property of a record. Its value is a string, an int64, a bool or a []string.
+// field is one property of a record. Its value is a string, an int64, a bool, a []string, an []int or nil.
 type field struct {
 	name  string
 	value any

@@ -19,7 +19,6 @@ type requestView frame
 
 var _ goja.DynamicObject = (*requestView)(nil)
 
-// request returns the request object.
 func (f *frame) request() *goja.Object {
 	if f.requestObj == nil {
 		f.requestObj = f.object((*requestView)(f))
@@ -107,7 +106,7 @@ func (f *frame) textArg(what string, v goja.Value) string {
 	return v.String()
 }
 
-// methodArg validates a method for an upstream request.
+// methodArg returns v as an uppercase HTTP method, and throws if that method cannot be sent to an upstream.
 func (f *frame) methodArg(v goja.Value) string {
 	method := strings.ToUpper(f.textArg("request.method", v))
 	switch {

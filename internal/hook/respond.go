@@ -15,9 +15,9 @@ import (
 
 var errUpgrade = errors.New("the response has the status 101, but the request is not a WebSocket handshake for this hook")
 
-// respond sends v if it is a Response. If the script generates the body, the body is streamed before the hook ends. The
-// header is then held back until the first chunk, so that an early error can still get a proper error response. All
-// other responses are left to SendRest.
+// respond makes v, the return value of a hook, the response if v is a Response. A body that the script generates is
+// streamed before the hook ends. Its header is held back until the first chunk, so that the client still gets an error
+// response if the script fails before then. Any other Response is saved in s.rest for SendRest to send.
 func (f *frame) respond(v goja.Value) error {
 	s := f.s
 	a, err := fetch.AnswerOf(s.r.Context(), v)

@@ -125,7 +125,7 @@ func (f *frame) write(data []byte) {
 	if err == nil && s.r.Method != http.MethodHead {
 		f.vm.Progress(false)
 	}
-	// Writes are discarded if the status or method allows no body.
+	// Ignore ErrBodyNotAllowed: if the status or method allows no body, data is discarded and the script continues.
 	if err != nil && !errors.Is(err, http.ErrBodyNotAllowed) {
 		f.vm.Throw(err)
 	}

@@ -20,8 +20,8 @@ type ResponseRun struct {
 	delivered bool // the hook has been given the body
 }
 
-// StartResponseModifier runs the hook until it has settled or waits for
-// something. Finish or Abandon must be called.
+// StartResponseModifier runs the responseModifier hook until it settles or has to wait, for example for the body or a
+// fetch. The caller must call Finish or Abandon on the result.
 func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response) *ResponseRun {
 	f := s.bind(vm)
 	up := newUpstream(resp, s.info.MaxBody)

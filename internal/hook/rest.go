@@ -21,7 +21,7 @@ func (s *Scope) SendRest() error {
 		defer u.end()
 	}
 	if !s.wrote || a != nil && a.Buffered() {
-		u.await(true) // many clients stop sending once they have the whole response
+		u.await(true) // finish the upload first: many clients stop sending once they have the whole response
 	}
 	switch {
 	case a == nil:
@@ -37,7 +37,7 @@ func (s *Scope) SendRest() error {
 	return err
 }
 
-// send sends a response whose body, if it has one, comes from Go.
+// send sends a Response without using the VM. Its body, if any, must not be one that the script generates.
 func (s *Scope) send(a *fetch.Answer) error {
 	if a.Body == nil {
 		s.writeEmpty(a.Status)

@@ -130,8 +130,8 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 	return f.end(r, err)
 }
 
-// flush flushes pending output, if supported. It is called only when a hook waits, so that a response written without
-// waiting can be sent with a Content-Length.
+// flush sends the hook's buffered output to the client. It is called only when the hook is about to wait: flushing
+// after every write would keep net/http from setting Content-Length on responses that are written all at once.
 func (f *frame) flush() {
 	if f.s.unsent {
 		f.s.unsent = false
@@ -193,8 +193,8 @@ func (f *frame) target(v goja.Value) (*url.URL, error) {
 	return u, nil
 }
 
-// RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, finish completes
-// that work; the VM can be released afterwards.
+// RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, the caller must call
+// finish to complete the background work before releasing the VM. Otherwise finish is nil.
 func RunScheduled(ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time) (finish func(), err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", http.NoBody)
 	if err != nil {
@@ -229,7 +229,7 @@ func (f *frame) causeValue(cause error) goja.Value {
 		}
 		return obj
 	}
-	if script.Value != nil && script == f.s.failed && f.vm == f.s.failedOn { // the same error, by pointer identity
+	if script.Value != nil && script == f.s.failed && f.vm == f.s.failedOn { // a thrown value is valid only on its own VM
 		return script.Value
 	}
 	name, message, named := strings.Cut(script.Message, ": ")
@@ -243,8 +243,8 @@ func (f *frame) causeValue(cause error) goja.Value {
 	return obj
 }
 
-// causeText returns the message of an error that does not come from a script. Network errors are unwrapped, which is
-// how scripts have always seen them.
+// causeText returns the message of an error that does not come from a script. If cause wraps a [net.OpError], it
+// returns only that error's message, which is what existing scripts expect.
 func causeText(cause error) string {
 	if op, ok := errors.AsType[*net.OpError](cause); ok {
 		return op.Error()

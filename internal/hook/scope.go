@@ -60,8 +60,8 @@ func (s *Scope) HostChanged() bool { return s.hostSet }
 // Broken returns the error that kept a script from completing a response that it had started, or nil.
 func (s *Scope) Broken() error { return s.broken }
 
-// breakOff records a script failure. The response counts as truncated unless the script had ended it or it has no
-// body.
+// breakOff handles a hook's failure. If the script had started a response body without ending it, breakOff stores err
+// in s.broken to mark the response as truncated.
 func (s *Scope) breakOff(err error) {
 	if s.wrote && s.open && s.r.Method != http.MethodHead && bodyAllowed(cmp.Or(s.status, http.StatusOK)) {
 		s.broken = err

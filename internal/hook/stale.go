@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// bodyHeaderNames lists the headers that become stale when a script replaces the body. This includes weak validators.
-// They promise that a cached copy is equivalent, but the script may generate a different body for each client.
+// bodyHeaderNames lists the headers that become stale when a script replaces the body. Even weak validators, such as
+// Last-Modified, become stale: they promise that a cached copy is equivalent, but the script may generate a different
+// body for each client.
 var bodyHeaderNames = [...]string{
 	"Etag", "Last-Modified", "Content-Range", "Accept-Ranges", "Content-Md5", "Digest", "Content-Digest", "Repr-Digest",
 }

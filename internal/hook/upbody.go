@@ -60,13 +60,14 @@ type brokenBodyError struct{ err error }
 func (b *brokenBodyError) Error() string   { return "read the upstream's body: " + b.err.Error() }
 func (b *brokenBodyError) Unwrap() []error { return []error{ErrUpstreamBody, b.err} }
 
-// chosen reports whether status differs from the upstream's.
+// chosen reports whether a script chose status, meaning that it differs from the status that the upstream sent.
 func (up *upstream) chosen(status int) bool { return status != up.status }
 
 // arrived is implemented by bodies that can report whether they are fully readable without blocking.
 type arrived interface{ Arrived() bool }
 
-// loaded reports whether the content is available without blocking.
+// loaded reports whether up.content can be called without waiting for the body. If the whole body has arrived but has
+// not been read yet, loaded reads it.
 func (up *upstream) loaded() bool {
 	if up.wrote || !bodyAllowed(up.status) {
 		return true
@@ -88,7 +89,7 @@ func (up *upstream) loaded() bool {
 	}
 }
 
-// start begins to read the body, once. finished is called on the reader's goroutine.
+// start reads the body into up.load on a new goroutine, which then calls finished. Call start only if up.load is nil.
 func (up *upstream) start(f *frame, finished func()) {
 	l := &load{done: make(chan struct{})}
 	up.load = l
@@ -177,7 +178,8 @@ func (up *upstream) readNow(f *frame) []byte {
 	return data
 }
 
-// content is the decoded body, once it is loaded.
+// content returns the script's replacement body if there is one, and otherwise the upstream's decoded body. The body
+// must be loaded.
 func (up *upstream) content(f *frame) ([]byte, error) {
 	switch {
 	case up.wrote:
@@ -202,7 +204,8 @@ func (up *upstream) content(f *frame) ([]byte, error) {
 	return data, nil
 }
 
-// replace makes data the response body, if the status allows one.
+// replace makes data the response body, and updates the headers. If the final status allows no body, finish discards
+// data.
 func (up *upstream) replace(data []byte) {
 	resp := up.resp
 	up.written, up.wrote = data, true
@@ -227,8 +230,8 @@ func (up *upstream) finish() {
 	}
 	if up.wrote {
 		if head && up.load != nil {
-			// The script read the empty body of a HEAD response. The length of its replacement may therefore differ
-			// from the length that a GET would get.
+			// The script read the empty body of a HEAD response, so its replacement may differ in length from the one
+			// that it would produce for a GET. Omit Content-Length rather than send a wrong value.
 			resp.ContentLength = -1
 		}
 		up.facts.dropStale(resp.Header)

@@ -23,8 +23,9 @@ const (
 
 var errUploadGone = errors.New("the response ended before the body had arrived")
 
-// upload is a request body that background work can read. net/http closes the body when the handler returns, so the
-// handler buffers the unread part before returning.
+// upload wraps a request body so that later hooks and background work can read it. For later hooks, it keeps a copy of
+// a small body. For background work, it buffers the unread part before the HTTP handler returns, because net/http then
+// closes the body.
 type upload struct {
 	io.ReadCloser
 	touched, arrived atomic.Bool

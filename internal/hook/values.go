@@ -44,7 +44,8 @@ func (c *vmCache) keep(key string, v goja.Value) kept {
 		if _, symbol := v.(*goja.Symbol); symbol {
 			c.vm.ThrowType("ctx.set(%q): a symbol cannot be kept; use a string, number, boolean, plain object, array, Date or ArrayBuffer", key)
 		}
-		// goja strings cannot be shared between VMs, because they determine lazily whether they are ASCII.
+		// Keep the Go value, not v. A goja string records lazily whether it is ASCII, so sharing one between VMs is
+		// unsafe.
 		return kept{v: v.Export()}
 	}
 	if data, ok := c.vm.Bytes(v); ok {

@@ -56,9 +56,9 @@ func newVMCache(vm *js.VM) *vmCache {
 	}
 }
 
-// running returns the frame of the running hook, or nil. A callback left over from an earlier request gets the frame
-// only if c has been used by the current request alone. Otherwise the callback could hold a method from its own
-// request, and that method would act on the wrong request.
+// running returns the frame of the running hook, or nil. During a callback left over from an earlier request, it
+// returns the frame only if no other frame has used c. Otherwise the callback could call a method of c that it saved
+// during its own request, and the method would act on the current request instead.
 func (c *vmCache) running() *frame {
 	switch scope := c.vm.Scope().(type) {
 	case *frame:

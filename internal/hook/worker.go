@@ -41,7 +41,7 @@ func (f *frame) webRequest() *goja.Object {
 		init.Header = handshakeHeader(r.Header)
 	} else if r.Body != nil && r.Body != http.NoBody {
 		f.s.upload = newUpload(r)
-		f.s.upload.arrived.Store(r.ContentLength == 0) // over HTTP/2, every request has a Body
+		f.s.upload.arrived.Store(r.ContentLength == 0) // over HTTP/2, even an empty body is not http.NoBody
 		body := io.Reader(f.s.upload)
 		if list, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(list) > 0 {
 			body = fetch.Decode(body, list...)
