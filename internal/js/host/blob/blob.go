@@ -64,7 +64,8 @@ func dataArg(vm *js.VM, v goja.Value) []byte {
 	return data
 }
 
-// Body returns the content and the default Content-Type of a Blob or FormData that is used as a body.
+// Body returns the content and the default Content-Type of a Blob or FormData that is used as a body. ok is false if v
+// is neither.
 func Body(vm *js.VM, v goja.Value) (data []byte, kind string, ok bool) {
 	switch {
 	case script.Is(vm, "isBlob", v):

@@ -118,7 +118,7 @@ func (c *class) size(what string, v goja.Value) int {
 	return int(n)
 }
 
-// room throws if n is negative or exceeds the heap limit.
+// room throws a RangeError unless n, a size in bytes, is between 0 and the VM's heap limit.
 func (c *class) room(what string, n float64) {
 	if limit := c.vm.Limits().Heap; !(n >= 0 && n <= float64(limit)) {
 		c.outOfRange("%s: the size %v is out of range, expected 0 to %d", what, n, limit)

@@ -18,8 +18,9 @@ type encoding struct {
 	names  []string
 	decode func(goja.String) []byte        // string to bytes; stops at or skips invalid input
 	encode func(*js.VM, []byte) goja.Value // bytes to string
-	width  float64                         // maximum UTF-16 code units per byte
-	// char is the size of a character in bytes, or 0 if it varies. Partial characters are never written.
+	width  float64                         // maximum UTF-16 code units that encode produces per byte
+	// char is the size of a character in bytes, or 0 if it varies. class.write uses it to avoid writing only part of a
+	// character.
 	char int
 }
 

@@ -101,7 +101,7 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 		if e.char > 0 {
 			data = data[:len(data)/e.char*e.char]
 		} else {
-			data = data[:len(strings.ToValidUTF8(string(data), ""))] // only the truncated end can be invalid
+			data = data[:len(strings.ToValidUTF8(string(data), ""))] // drop the last character if it was cut in half
 		}
 	}
 	return c.vm.Runtime().ToValue(copy(b, data))

@@ -14,7 +14,7 @@ import (
 // number describes a binary number format.
 type number struct {
 	name string
-	size int // in bytes; 0 if given by an argument
+	size int // in bytes; 0 if the script passes the size, as in readIntBE(offset, size)
 	// read converts the raw bits of a number that is size bytes wide to its value. write does the reverse.
 	read  func(bits uint64, size int) any
 	write func(f float64) uint64
@@ -108,8 +108,8 @@ func writer(name string, n *number, big bool) func(*class, goja.FunctionCall) go
 	}
 }
 
-// place returns the part of b that holds the number at offset, and the offset of the next byte. It throws if the number
-// does not fit in b.
+// place returns the part of b that holds the number at offset, and the offset of the next byte. The number is size
+// bytes wide; if size is 0, the script's length argument gives the width. place throws if the number does not fit in b.
 func (c *class) place(name string, b []byte, size int, offset, length goja.Value) ([]byte, int) {
 	if size == 0 {
 		n := length.ToFloat()

@@ -11,7 +11,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// statics are the static methods of Buffer.
 var statics = map[string]native.Method[*class]{
 	"from":            {Arity: 3, Call: (*class).from},
 	"alloc":           {Arity: 3, Call: alloc("Buffer.alloc")},

@@ -77,7 +77,8 @@ func sleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 // asyncSleep returns a promise that is fulfilled after the given duration.
 func asyncSleep(vm *js.VM, call goja.FunctionCall) goja.Value {
 	d := native.Duration(vm, "asyncSleep", call.Argument(0))
-	// A shorter timer could fire without the script ever yielding, so short sleeps use a goroutine instead.
+	// js.Sleep uses a timer. A timer below one millisecond could fire without the script ever yielding, so such short
+	// sleeps wait on a goroutine instead.
 	if d >= time.Millisecond {
 		return js.Sleep(vm, d)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Globals returns the globals.
+// Globals returns atob, btoa, TextEncoder and TextDecoder.
 func Globals() []js.Global { return append(Base64(), Text()...) }
 
 // Base64 returns atob and btoa.

@@ -41,8 +41,8 @@ var ErrNetwork = errors.New("the response is a Response.error()")
 // ctx should be the context of the client's request. If the body comes from fetch, the outgoing request outlives the
 // hook call and is canceled when ctx is done.
 //
-// If v replaces another response, replaced holds the Content-Encoding of that response. It is used to detect that the
-// script copied the header to a different body.
+// If v replaces another response, replaced holds the Content-Encoding values of that response. If v has the same
+// values, the script probably copied the headers, so Content-Encoding may not describe v's body.
 func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, error) {
 	r, ok := native.Data[*Response](v)
 	if !ok {
@@ -68,7 +68,7 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 		if r.x.keep(ctx); r.x.timer != nil {
 			r.x.timer.Stop()
 		}
-	case r.status == http.StatusResetContent && r.x == nil: // net/http drops the body only for 204 and 304
+	case r.status == http.StatusResetContent && r.x == nil: // a 205 has no body, but net/http enforces that only for 204 and 304
 		delete(a.Header, "Content-Encoding")
 	case b != nil:
 		a.setContent(ctx, r.c.vm, b)

@@ -80,7 +80,7 @@ func (b *body) open(vm *js.VM) *goja.Object {
 	case b.stream != nil:
 	case b.done:
 		b.stream = stream.New(vm, content{bytes.NewReader(nil), nil}, nil)
-		stream.Take(vm, b.stream) // marks the stream as used too
+		stream.Take(vm, b.stream) // the body is already used, so its new stream must appear used too
 	case b.src != nil:
 		b.stream = stream.New(vm, b.src, b.src.fail)
 		stream.SetLength(vm, b.stream, b.src.size)
@@ -156,7 +156,8 @@ func (b *body) size() int64 {
 	return int64(len(b.data))
 }
 
-// reader returns a reader of the content, for use on any goroutine.
+// reader returns a reader of the content, for use on any goroutine. b.stream must be nil, because a ReadableStream can
+// be read only on the VM's goroutine.
 func (b *body) reader() io.ReadCloser {
 	if b.src != nil {
 		b.src.sent = true

@@ -101,7 +101,8 @@ func (m *message) set(kind string, builtin bool, key string) bool {
 	return false
 }
 
-// messageOf returns the message of a method's receiver.
+// messageOf returns the message embedded in the Request or Response on which a method was called. It throws for any
+// other receiver.
 func (c *classes) messageOf(this goja.Value) *message {
 	if r, ok := native.Data[*Response](this); ok {
 		return &r.message

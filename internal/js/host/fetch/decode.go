@@ -28,11 +28,11 @@ var codings = map[string]func(io.Reader) (io.Reader, error){
 	},
 }
 
-// foreign lists the registered content codings that are not supported. Unregistered names, such as utf-8, are sender
-// errors and are ignored, as browsers do.
+// foreign lists the registered content codings that this package cannot decode. [Codings] returns an error for them.
+// Like browsers, it ignores unregistered names, such as utf-8, which some senders set by accident.
 var foreign = []string{"br", "compress", "x-compress", "dcb", "dcz", "exi", "pack200-gzip", "aes128gcm"}
 
-// ErrCoding is the cause when a script reads a body with an unsupported content coding.
+// ErrCoding is wrapped by the error that [Codings] returns for an unsupported content coding.
 var ErrCoding = errors.New("expected gzip, deflate, zstd or identity")
 
 // inflate decodes the deflate content coding. The standard requires a zlib wrapper, but some senders omit it, so raw

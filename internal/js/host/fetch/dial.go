@@ -111,9 +111,9 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 // Forbidden returns an error if Options.Forbidden covers target, regardless of the policy.
 func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().forbidden(target) }
 
-// Minds reports whether a connection to port needs an IP address check. A check is needed if Options.Forbidden has an
-// entry with that port. It is also needed if the policy is not Any and scripted is true, meaning that a script chose
-// the target.
+// Minds reports whether the target's IP address must be checked before connecting to port. scripted means that a script
+// chose the target. Such a target needs the check under every policy except Any. In addition, every target needs it if
+// Options.Forbidden has an entry with that port.
 func (c *Client) Minds(port uint16, scripted bool) bool {
 	r := c.rules.Load()
 	return scripted && r.Policy != Any || slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
@@ -136,7 +136,7 @@ func covers(addr, ip netip.Addr) bool {
 		return false
 	case addr == ip:
 		return true
-	case ip.IsUnspecified(): // connects to this machine's loopback
+	case ip.IsUnspecified(): // dialing 0.0.0.0 or :: connects to this machine's loopback address
 		return addr.IsLoopback() || addr.IsUnspecified()
 	case addr.IsLoopback() && ip.IsLoopback():
 		return true // "localhost" may have bound to any loopback address

@@ -77,7 +77,8 @@ func (e *encoder) decide(head []byte) {
 // isText reports whether head, the start of a body, looks like plain text and therefore is not compressed.
 func isText(head []byte) bool {
 	const sample = 256
-	// A single byte may be an empty Brotli stream, and "x^" is a valid zlib header.
+	// These two cases can look like text but be compressed: a single byte may be an empty Brotli stream, and "x^" is a
+	// valid zlib header.
 	if len(head) == 1 || string(head) == "x^" {
 		return false
 	}

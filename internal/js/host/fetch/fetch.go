@@ -62,7 +62,7 @@ type Options struct {
 	Network Network
 }
 
-// Network connects to hosts by their names.
+// Network replaces the real network in module tests. It receives host names without DNS resolution.
 type Network interface {
 	// Dial connects to host:port. The connection is never encrypted, even if secure reports that the caller wanted TLS.
 	Dial(ctx context.Context, address string, secure bool) (net.Conn, error)
@@ -123,7 +123,8 @@ func (c *Client) Module() js.Module {
 
 type functionKey struct{ c *Client }
 
-// function returns the VM's fetch function. All exports share the same object.
+// function returns the VM's fetch function. It is cached, so that the global and the export of "dgate/http" are the
+// same object.
 func (c *Client) function(vm *js.VM) goja.Value {
 	return vm.Value(functionKey{c}, func(vm *js.VM) any {
 		return vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value { return c.fetch(vm, call) })
@@ -210,7 +211,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 	if err != nil {
 		err = x.failed(redactURL(r, err))
 		x.end()
-		if errors.Is(err, errAborted) { // use the script's abort reason
+		if errors.Is(err, errAborted) { // return no error, so that Client.send rejects with x.reason instead
 			return nil
 		}
 		return err

@@ -251,9 +251,9 @@ type RequestInit struct {
 	// TooLarge is the error that a script gets when it buffers a body that exceeds the limit. If TooLarge is nil, a
 	// generic error is used.
 	TooLarge error
-	// Leaves registers a callback to run when the client disconnects. The callback aborts the request's signal. It may
-	// be called at most once, from any goroutine. Leaves is called when the script first accesses the signal, and is
-	// nil if disconnects cannot be detected.
+	// Leaves registers gone, a callback that aborts the request's signal, to run when the client disconnects. gone may
+	// be called at most once, from any goroutine. Leaves itself is called when the script first accesses the signal. It
+	// is nil if disconnects cannot be detected.
 	Leaves func(gone func())
 }
 
@@ -283,7 +283,7 @@ type incoming struct {
 	earlier string // the Host of an earlier call, whose callbacks may still run
 }
 
-// recordIncomingHost records the Host of an incoming request.
+// recordIncomingHost saves r.host for [classes.isIncomingHost]. It does nothing if a script created r.
 func (c *classes) recordIncomingHost(r *Request) {
 	switch call := c.vm.Call(); {
 	case r.host == "":
@@ -296,7 +296,8 @@ func (c *classes) recordIncomingHost(r *Request) {
 	}
 }
 
-// isIncomingHost reports whether host is the Host of the running call's incoming request.
+// isIncomingHost reports whether host is the Host of the running call's incoming request. In a callback left over from
+// a finished call, the call is unknown, so either of the two recorded hosts matches.
 func (c *classes) isIncomingHost(host string) bool {
 	if c.vm.Call() == 0 {
 		return host == c.incoming.host || host == c.incoming.earlier

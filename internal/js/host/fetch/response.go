@@ -20,8 +20,8 @@ type Response struct {
 	status     int
 	statusText string
 	kind       string    // "basic" from fetch, "error" from Response.error, else "default"
-	url        string    // empty if a script created it
-	x          *exchange // nil if a script created it
+	url        string    // the final URL of a fetched response; otherwise empty
+	x          *exchange // the fetch that produced this response, or nil
 }
 
 var _ goja.DynamicObject = (*Response)(nil)
@@ -96,7 +96,6 @@ func reason(resp *http.Response) string {
 	return text
 }
 
-// responseStatic holds the static methods of Response.
 var responseStatic = map[string]native.Method[*classes]{
 	"json":     {Arity: 1, Call: responseJSON},
 	"redirect": {Arity: 1, Call: responseRedirect},
@@ -116,7 +115,8 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 		c.vm.ThrowType("%s: expected an options object, got %s", what, native.TypeName(options))
 	}
 	if from, ok := native.Data[*Response](obj); ok && from.status == http.StatusSwitchingProtocols {
-		// Keep the upgraded connection. Frameworks copy a response in this way to change its headers.
+		// Frameworks call new Response(body, response) to change the headers of a response. The copy must keep the
+		// upgraded connection, which from.x holds.
 		r.status, r.x = from.status, from.x
 	} else if v := obj.Get("status"); v != nil && !goja.IsUndefined(v) {
 		r.status = c.statusArg(what, v)
@@ -171,14 +171,13 @@ func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 	if _, typed := r.header["Content-Type"]; !typed {
 		r.header["Content-Type"] = []string{"application/json"}
 	}
-	if slices.Contains(nullBodyStatuses, r.status) { // the standard throws, but stored modules may rely on this
+	if slices.Contains(nullBodyStatuses, r.status) { // the standard requires a TypeError, but that could break existing modules
 		js.WarnOnce(c.vm, "Response.json: this status allows no body, so the JSON is not sent: use new Response(null, { status })")
 	}
 	r.body = &body{data: data}
 	return c.response.Object(r)
 }
 
-// redirects lists the redirect status codes.
 var redirects = []float64{301, 302, 303, 307, 308}
 
 // responseRedirect implements Response.redirect(url, status). The URL may be relative.

@@ -89,7 +89,8 @@ func (r *Request) countLoop(vm *js.VM, what string) {
 	r.header[loopHeader] = append(slices.Clone(before), "dgate")
 }
 
-// has reports whether u belongs to the service. A redirect may lead elsewhere.
+// has reports whether u is at or below the service's base URL. The target of a redirect may not be, and must then not
+// use the service's transport.
 func (s *service) has(u *url.URL) bool {
 	return sameOrigin(s.base, u) && (u.EscapedPath() == s.base.EscapedPath() || strings.HasPrefix(u.EscapedPath(), s.base.EscapedPath()+"/"))
 }

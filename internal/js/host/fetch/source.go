@@ -46,14 +46,16 @@ func newExchange(call context.Context, timeout time.Duration) *exchange {
 	return x
 }
 
-// keep lets the exchange outlive its call, until ctx is done.
+// keep detaches the exchange from its hook call, so that it is canceled when ctx is done instead of when the call ends.
+// It has no effect if the call has already ended.
 func (x *exchange) keep(ctx context.Context) {
 	if x.release() {
 		x.release = context.AfterFunc(ctx, func() { x.cancel(context.Cause(ctx)) })
 	}
 }
 
-// end ends the exchange. It may be called more than once, from any goroutine.
+// end stops the timeout, cancels the request and closes the response body. It may be called more than once, from any
+// goroutine.
 func (x *exchange) end() {
 	if x.timer != nil {
 		x.timer.Stop()
@@ -96,9 +98,9 @@ func (e *networkError) Unwrap() []error { return []error{&js.TypeError{Message: 
 type source struct {
 	r     io.Reader
 	size  int64     // -1 if unknown
-	x     *exchange // nil for an incoming request
-	over  error     // the error for buffering a body that is too large; may be nil
-	coded bool      // the content is in an unsupported coding
+	x     *exchange // the fetch that produced this body, or nil
+	over  error     // returned if the body is too large to buffer; nil selects a generic error
+	coded bool      // r yields encoded bytes, because the Content-Encoding is unsupported
 	sent  bool      // the source is the body of an outgoing request or response, which another goroutine reads
 	err   error     // the error that ended reading
 }
@@ -137,7 +139,7 @@ func (s *source) Buffer(limit int64, deadline time.Time) (int64, error) {
 	return int64(len(data)), err
 }
 
-// all reads the source to its end.
+// all reads the source to its end and closes it. It fails if the body is larger than limit bytes.
 func (s *source) all(limit int64, bodies *js.Bodies) ([]byte, error) {
 	defer s.Close()
 	if s.size > limit {
@@ -168,7 +170,7 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 	}
 	return js.Async(vm, func(context.Context) (result, error) {
 		data, err := s.all(limit, bodies)
-		if errors.Is(err, errAborted) { // use the script's abort reason
+		if errors.Is(err, errAborted) { // pass err as a result, so that s.fail can throw the script's abort reason
 			return result{err: err}, nil
 		}
 		return result{data: data}, err
@@ -180,12 +182,12 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 	})
 }
 
-// fail throws a read error.
+// fail throws the read error err. If the script aborted the fetch, fail throws the script's abort reason instead.
 func (s *source) fail(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
 		panic(s.x.reason)
 	}
-	if errors.Is(err, context.Canceled) { // the script kept a response from an earlier call in a variable
+	if errors.Is(err, context.Canceled) { // the script cached a response from a finished call, so do not reuse the VM
 		js.Retire(vm)
 	}
 	vm.Throw(err)

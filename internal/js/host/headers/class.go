@@ -16,8 +16,8 @@ func Global() js.Global {
 	return js.Global{Name: "Headers", New: func(vm *js.VM) goja.Value { return cacheOf(vm).headers().Constructor }}
 }
 
-// Web returns a standard Headers object backed by h. A View creates its JavaScript object only once. If the object
-// already exists, it keeps its original VM and class.
+// Web binds the View to h and returns its JavaScript object, an instance of the standard Headers class. If an earlier
+// call of Web or Open has already created the object, Web returns that object and ignores vm.
 func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.c, v.web = cacheOf(vm), true

@@ -138,7 +138,8 @@ func (v *View) each(fn func(name, value string)) {
 	}
 }
 
-// of returns the view that is a method's receiver.
+// of returns the View on which a JavaScript method was called. It throws if the receiver is not a View, or if the
+// View's guard denies access.
 func (c *cache) of(this goja.Value) *View {
 	if v := c.last; v != nil && this == goja.Value(v.obj) {
 		v.check()

@@ -143,7 +143,8 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(text)
 }
 
-// claims returns the first argument of sign as JSON, with the time claims that the options specify.
+// claims returns v, the first argument of sign, as JSON. It adds "iat" if that claim is missing, and sets "exp" from
+// the expiresIn option. It throws if the token would have no expiry.
 func (o options) claims(v goja.Value) []byte {
 	data, err := o.vm.Stringify(v)
 	o.vm.Must(err)

@@ -24,8 +24,8 @@ type options struct {
 	obj  *goja.Object
 }
 
-// read wraps the options argument v. It throws if an option has the value undefined or is not listed in names.
-// Otherwise, a typo could silently disable a check.
+// read wraps the options argument v. It throws if an option has the value undefined or is not listed in names, so that
+// a typo cannot silently disable a check.
 func read(vm *js.VM, what string, v goja.Value, names ...string) options {
 	o := options{vm: vm, what: what}
 	obj, ok := v.(*goja.Object)

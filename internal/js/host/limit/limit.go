@@ -35,8 +35,9 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	if o.cost == 0 {
 		claim.Cost, claim.Mode = 1, ratelimit.Peek
 	}
-	// During a rehearsal, record the arguments so that a changed limit is reported. Comparing responses could miss the
-	// change, because a rehearsal's counters start at zero.
+	// During a rehearsal, record the arguments so that the report shows a changed limit. Comparing responses is not
+	// enough: a rehearsal's counters start at zero, so the replayed requests may reach neither the old nor the new
+	// limit.
 	if run := rehearsal.Of(vm.Context()); run != nil {
 		run.Did(rehearsal.Effect{Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, o.burst, o.cost, o.timezone}})
 	}

@@ -18,7 +18,8 @@ type Class[C any] struct {
 	New func(c C, call goja.ConstructorCall) goja.DynamicObject
 	// Methods holds the instance methods. Static holds the static methods.
 	Methods, Static map[string]Method[C]
-	// Properties lists the own properties of instances, so that instances of subclasses can inherit them.
+	// Properties names the properties that the Go data provides. Instances of subclasses reach them through accessors;
+	// see [Instance].
 	Properties []string
 	// Iterator names the method to use as Symbol.iterator, or is empty.
 	Iterator string

@@ -10,8 +10,8 @@ import (
 // data. On a prototype, it marks that [inherit] has already defined the accessors.
 var inner = goja.NewSymbol("data") //nolint:gochecknoglobals // symbols are compared by identity, and never change
 
-// Instance creates the object that the constructor class returns, backed by data. properties lists the properties that
-// data provides.
+// Instance returns the object for a JavaScript "new" expression. class is the constructor, data is the Go state behind
+// the object, and properties names the properties that data provides.
 //
 // If a script extends the class, the instance is an ordinary object, so that assignments to the subclass's fields do
 // not reach data. The object keeps data in a hidden property, and inherits accessors for the listed properties from the

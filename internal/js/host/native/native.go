@@ -118,8 +118,8 @@ func Promise(vm *js.VM, fn func() goja.Value) goja.Value {
 	return promise
 }
 
-// Entries calls fn for each own enumerable property of obj. Unlike Keys and Get, it preserves names that contain lone
-// surrogates.
+// Entries calls fn for each own enumerable property of obj. It uses JavaScript's Object.entries, because obj.Keys
+// returns Go strings, with which obj.Get cannot find a name that contains a lone surrogate.
 func Entries(vm *js.VM, obj *goja.Object, fn func(name, v goja.Value)) {
 	class, _ := vm.Runtime().GlobalObject().Get("Object").(*goja.Object)
 	list := Invoke(Callback(vm, "Object.entries", class.Get("entries")), class, obj)
@@ -259,7 +259,8 @@ func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 const maxTrusted = 1 << 20
 
 // ReadAll is like [io.ReadAll], but preallocates the buffer for a small body. size is the declared length, or -1 if
-// unknown. Preallocating minimizes spare capacity, which the memory budget does not count.
+// unknown. A buffer that grows on demand ends up with unused capacity, which takes memory but is not charged to the
+// memory budget.
 func ReadAll(r io.Reader, size int64) ([]byte, error) {
 	if size < 0 || size > maxTrusted {
 		return io.ReadAll(r)

@@ -16,7 +16,8 @@ type Script struct {
 	args    func(*js.VM) []goja.Value
 }
 
-// NewScript returns a script that is called with args, or with no arguments if args is nil.
+// NewScript returns a Script for source, a JavaScript function expression. args supplies the function's arguments on
+// each VM, and may be nil if there are none.
 func NewScript(name, source string, args func(*js.VM) []goja.Value) *Script {
 	return &Script{name, sync.OnceValue(func() *goja.Program { return goja.MustCompile(name, source, true) }), args}
 }

@@ -28,7 +28,8 @@ func Global() js.Global {
 	}}
 }
 
-// origin is the time origin: the first time that this process read the clock.
+// origin returns performance.timeOrigin: the time at which any script in this process first used performance.now or
+// performance.timeOrigin.
 var origin = sync.OnceValue(time.Now)
 
 // milliseconds converts d to milliseconds, with microsecond precision.

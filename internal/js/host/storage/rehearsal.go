@@ -22,7 +22,7 @@ type store interface {
 func (c *Cache) Replayed() *Cache { return &Cache{live: c} }
 
 // storeFor returns the store through which the running call must access k. If the request is being recorded for a
-// rehearsal, storeFor also saves the current value of k for the replays.
+// rehearsal, storeFor also saves the current value of k, so that replays of the request read the same value.
 func (c *Cache) storeFor(vm *js.VM, k key) store {
 	if c.live == nil {
 		if start, ok := vm.ContextValue(rehearsal.StartKey{}).(*rehearsal.Start); ok {

@@ -40,7 +40,7 @@ var (
 			s := sourceArg(call)
 			_ = s.Close() // Read has reported any relevant error
 			if s.canceled != nil {
-				s.canceled(nil) // no rejection is needed: the stream has already settled its pending reads
+				s.canceled(nil) // nil leaves the pull's promise unrejected: the stream has already settled its pending reads
 			}
 			return goja.Undefined()
 		}),
@@ -145,7 +145,8 @@ func Length(vm *js.VM, stream *goja.Object) int64 {
 	return readable.Call(vm, "length", stream).ToInteger()
 }
 
-// Cancel cancels a stream that will not be read any further. A running [Each] fails.
+// Cancel cancels a stream that will not be read any further. If [Each] is reading the stream, the promise that Each
+// returned is rejected.
 func Cancel(vm *js.VM, stream *goja.Object) { readable.Call(vm, "cancel", stream) }
 
 // Is reports whether v is a ReadableStream.

@@ -52,7 +52,7 @@ func Runner() js.Module { return js.Module{Name: Name + "/runner", Exports: test
 // Error whose stack shows where the operation began.
 func UnderWay() js.Export { return tests.Exports("underWay")[0] }
 
-// Module returns the module "dgate/test", which exports the given function as gateway.
+// Module returns the module "dgate/test". The gateway parameter implements the module's export of the same name.
 func Module(gateway func(*js.VM, goja.FunctionCall) goja.Value) js.Module {
 	exports := append(tests.Exports("test", "describe", "beforeEach", "afterEach"),
 		js.Export{Name: "expect", New: func(vm *js.VM) goja.Value { return expect.Object(vm) }},

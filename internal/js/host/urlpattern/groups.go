@@ -72,7 +72,7 @@ func inName(r rune) bool {
 	return unicode.In(r, unicode.L, unicode.Nl, unicode.Nd, unicode.Mn, unicode.Mc, unicode.Pc, unicode.Other_ID_Start, unicode.Other_ID_Continue)
 }
 
-// modifier returns the modifier at i, or 0, and the index after it.
+// modifier returns the modifier (?, * or +) at pattern[i] and the index after it. If there is none, it returns 0 and i.
 func modifier(pattern string, i int) (byte, int) {
 	if i < len(pattern) && strings.IndexByte("?*+", pattern[i]) >= 0 {
 		return pattern[i], i + 1
@@ -80,7 +80,7 @@ func modifier(pattern string, i int) (byte, int) {
 	return 0, i
 }
 
-// skipRegexp returns the index after the parenthesized expression at i, if there is one.
+// skipRegexp returns the index after the parenthesized expression that starts at pattern[i], or i if none starts there.
 func skipRegexp(pattern string, i int) int {
 	if !strings.HasPrefix(pattern[i:], "(") {
 		return i

@@ -63,8 +63,8 @@ func (p *pattern) Get(key string) goja.Value {
 	return nil
 }
 
-// setOperation matches the set operators -- and && in a character class. Go's regexp package would treat them as
-// literal characters.
+// setOperation matches the set operators -- and && in a character class. compile rejects patterns that use them,
+// because Go's regexp package would treat them as literal characters.
 var setOperation = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:\\.|[^\\])*\[(?:\\.|[^\\\]]|\[(?:\\.|[^\\\]])*\])*(?:--|&&)`)
 })

@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// hashes maps names to hash functions. Package host/crypto links their implementations.
+// hashes maps Web Crypto names to hash functions. Their New methods work because package host/crypto imports the
+// implementations, which registers them.
 var hashes = map[string]gocrypto.Hash{
 	"SHA-1": gocrypto.SHA1, "SHA-256": gocrypto.SHA256, "SHA-384": gocrypto.SHA384, "SHA-512": gocrypto.SHA512,
 }

@@ -147,7 +147,7 @@ func decrypt(vm *js.VM, args []goja.Value) job {
 	do, data := decryption(p, k), bytesOf(vm, "decrypt", args[2])
 	return job{slow: k.scheme.slow, size: len(data), do: func() (any, error) {
 		plain, err := do(data)
-		if err != nil { // hide the cause, which could serve as an oracle
+		if err != nil { // hide the cause, which could give an attacker a padding oracle
 			return nil, domexception.Errorf("OperationError", "decrypt: the data was not encrypted with this key%s, or has changed", k.scheme.with)
 		}
 		return plain, nil

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxIterations is the maximum PBKDF2 iteration count, which takes about a third of a second.
+	// maxIterations is the maximum PBKDF2 iteration count. That many iterations take about a third of a second.
 	maxIterations = 1_000_000
 	// maxDerived is the maximum number of bytes that one call derives.
 	maxDerived = 256

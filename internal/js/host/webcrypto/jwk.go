@@ -98,7 +98,8 @@ func algOf(k *key) string {
 	return ""
 }
 
-// material converts w to a Go key, without further validation.
+// material converts w to key material for k. It fails if w conflicts with k's algorithm, usages or extractability. The
+// caller must still validate the result with [key.check].
 func (w *jwk) material(k *key) (any, error) {
 	if k.scheme.kty == "" {
 		return nil, dataError("%s keys cannot be imported as a JSON Web Key", k.scheme.name)

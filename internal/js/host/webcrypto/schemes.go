@@ -29,8 +29,8 @@ type scheme struct {
 	alg    string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
 	sign   func(s signing, data []byte) ([]byte, error)
 	verify func(s signing, signature, data []byte) (bool, error)
-	slow   bool   // whether signing and decrypting take long
-	with   string // names the parameters that affect decryption, for the error message when it fails
+	slow   bool   // signing and decrypting are slow, so they run on another goroutine
+	with   string // follows "not encrypted with this key" in decrypt's error message, such as " and iv"
 }
 
 func (s *scheme) aes() bool { return strings.HasPrefix(s.name, "AES-") }
@@ -141,10 +141,11 @@ func verifyPSS(s signing, signature, data []byte) (bool, error) {
 	return verified(rsa.VerifyPSS(s.key.material.(*rsa.PublicKey), s.hash, s.sum(data), signature, s.pss()))
 }
 
-// pss returns the PSS options. The salt length is never 0, which Go interprets as automatic.
+// pss returns the RSA-PSS options. Go would treat a salt length of 0 as "choose automatically", so signingOf rejects 0.
 func (s signing) pss() *rsa.PSSOptions { return &rsa.PSSOptions{SaltLength: s.salt, Hash: s.hash} }
 
-// verified distinguishes an invalid signature from other verification errors.
+// verified converts the error of an RSA verification to a result. An invalid signature yields false without an error;
+// other errors are returned.
 func verified(err error) (bool, error) {
 	if errors.Is(err, rsa.ErrVerification) {
 		return false, nil
@@ -152,7 +153,8 @@ func verified(err error) (bool, error) {
 	return err == nil, err
 }
 
-// signECDSA returns r and s concatenated, each padded to the size of the curve's order.
+// signECDSA returns the signature in Web Crypto's format: its two integers concatenated, each padded to the size of the
+// curve's order.
 func signECDSA(s signing, data []byte) ([]byte, error) {
 	k := s.key.material.(*ecdsa.PrivateKey)
 	a, b, err := ecdsa.Sign(rand.Reader, k, s.sum(data))

@@ -127,10 +127,11 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 	})
 }
 
-// processors limits the number of concurrent slow jobs.
+// processors is a semaphore that allows at most GOMAXPROCS slow jobs to run at once.
 var processors = sync.OnceValue(func() chan struct{} { return make(chan struct{}, runtime.GOMAXPROCS(0)) })
 
-// queued waits until a processor is free, and then calls the given function.
+// queued waits for a slot in the processors semaphore, and holds the slot while it calls do. It returns an error if ctx
+// is done first.
 func queued(ctx context.Context, do func() (any, error)) (any, error) {
 	select {
 	case processors() <- struct{}{}:

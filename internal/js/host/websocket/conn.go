@@ -63,8 +63,8 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 	return c
 }
 
-// RoundTrip implements [http.RoundTripper]. It closes the socket when c.life is done, because a peer can keep the
-// library's Close waiting indefinitely.
+// RoundTrip implements [http.RoundTripper] for the opening handshake. It arranges for the underlying socket to be
+// closed when c.life is done, because a peer can keep [websocket.Conn.Close] waiting indefinitely.
 func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := c.client.Upgrade(r)
 	if err != nil {
@@ -188,7 +188,8 @@ func (c *conn) receive(context.Context) (message, error) {
 	c.mu.Lock()
 	closing := c.closing != nil
 	c.mu.Unlock()
-	// c.handshake may have consumed the peer's close frame. In that case, the connection was closed normally.
+	// The read may have failed because c.handshake consumed the peer's close frame and closed the socket. That is a
+	// normal closure, so wait for the writer to finish and return the frame that it saved in c.accepted.
 	if closing && (errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled)) {
 		select {
 		case <-c.done:

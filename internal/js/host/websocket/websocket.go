@@ -55,8 +55,8 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	})
 	c := newConn(vm, client)
 	handle := rt.NewObject()
-	// The pending dial or receive counts as unfinished work of the call. Once the script closes the socket, these
-	// operations are marked as canceled, so that the call can end without discarding the VM.
+	// If a dial or receive is still pending when the hook call ends, the VM is discarded. To keep the VM reusable,
+	// these operations are marked as canceled once the script closes the socket.
 	closed := false
 	opened, canceled := js.Cancelable(vm,
 		func(context.Context) (string, error) { return c.dial(target, options) },

@@ -49,7 +49,7 @@ func bounded(text string) error {
 	if len(text) > maxURL {
 		return fmt.Errorf("it is longer than %d bytes", maxURL)
 	}
-	if len(text) < maxSegments { // the common case
+	if len(text) < maxSegments { // too short to exceed maxSegments or maxAuthority
 		return nil
 	}
 	text = dropped.Replace(text)

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Globals returns the globals.
+// Globals returns the classes URL and URLSearchParams.
 func Globals() []js.Global {
 	return []js.Global{
 		{Name: "URL", New: func(vm *js.VM) goja.Value { return classesOf(vm).urlClass() }},
@@ -185,7 +185,7 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 	return true
 }
 
-// fits reports whether a new component value is within the limits.
+// fits reports whether text, the new value of the URL component named key, is within the parser's size limits.
 func (w *webURL) fits(key, text string) bool {
 	switch key {
 	case "search", "hash":

@@ -33,7 +33,7 @@ type Rewriter struct {
 	subject subject
 
 	in      scanner
-	token   token // the pending token, held back while the elements that it implicitly closes are popped
+	token   token // a tag to process again after popping an element that the tag implicitly closes
 	textEnd bool  // the next unit is the empty one that ends a text node; see Unit.Last
 	current *Unit
 	hungry  bool

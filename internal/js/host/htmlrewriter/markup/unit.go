@@ -22,8 +22,8 @@ const (
 	End // the end of the document
 )
 
-// Content is markup to insert. The rewriter does not read HTML until it writes the output, so the caller may insert a
-// Content first and set HTML later.
+// Content is markup to insert. The rewriter does not read the HTML field until it writes the output, so the caller may
+// insert an empty Content and fill in the field later.
 type Content struct{ HTML string }
 
 // Unit is a part of the document that a rule selects. It can be changed until the next call of [Rewriter.Next].
@@ -41,8 +41,8 @@ type Unit struct {
 	Last bool
 	// Removed reports that the unit was removed or replaced.
 	Removed bool
-	// OnEndTag, if the caller sets it on an element, makes [Rewriter.Next] also return the element's end tag. The value
-	// is copied to the end tag's unit.
+	// OnEndTag holds arbitrary data of the caller. If it is set on an element, [Rewriter.Next] also returns a unit for
+	// the element's end tag, with the same OnEndTag value.
 	OnEndTag any
 
 	raw        []byte
