@@ -110,7 +110,7 @@ type App struct {
 
 	ctx      caddy.Context
 	logger   *zap.Logger
-	stores   bool // whether the store is opened at start
+	stores   bool // whether Start opens the store
 	key      node.Key
 	acquired bool // whether Cleanup must release the node
 	node     *node.Node
@@ -124,7 +124,7 @@ type App struct {
 	allowed  []resource.HostPattern // parsed from AllowedDomains
 	objects  manifest.Resources     // read from the resource files
 	bundles  *npm.Cache             // caches the bundled code of the modules in objects
-	modules  *change.ModuleCache    // shared with the previous configuration
+	modules  *change.ModuleCache    // reused across reloads
 	recheck  bool                   // whether to validate objects again even if they are unchanged
 
 	background sync.WaitGroup
@@ -142,16 +142,17 @@ func (*App) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "dgate", New: func() caddy.Module { return new(App) }}
 }
 
-// UnmarshalJSON implements [json.Unmarshaler]. It also records that the app was configured explicitly: Caddy does not
-// call it when it loads the app only because a handler needs it.
+// UnmarshalJSON implements [json.Unmarshaler]. Caddy calls it only if the app is configured explicitly, not if the app
+// is loaded just for a handler. An explicitly configured app opens its store at startup, so UnmarshalJSON sets
+// a.stores.
 func (a *App) UnmarshalJSON(data []byte) error {
 	type fields App // has no UnmarshalJSON, which avoids recursion
 	a.stores = true
 	return resource.StrictJSON(data, (*fields)(a))
 }
 
-// Provision implements [caddy.Provisioner]. It opens nothing, because `caddy validate` also provisions, possibly
-// while a server is running.
+// Provision implements [caddy.Provisioner]. It does not open the store, because `caddy validate` also calls Provision,
+// possibly while a running server has the store open.
 func (a *App) Provision(ctx caddy.Context) (err error) {
 	a.ctx, a.logger = ctx, ctx.Logger()
 	if err := errors.Join(private.Check(), a.Limits.check(), certs.Check(a.Certificates), checkEnv(a.Env), checkResolvers(a.Resolvers), handlers.Directives(a.Directives).Check()); err != nil {

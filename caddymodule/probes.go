@@ -10,7 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Ready implements [adminext.App]. A node without a leader keeps routing requests, but reports an error.
+// Ready implements [adminext.App]. It returns an error if the node has no leader, even though such a node keeps routing
+// requests.
 func (a *App) Ready(ctx context.Context) error {
 	status := a.node.Store.Status()
 	switch {
@@ -81,8 +82,8 @@ func (a *App) Started(ctx context.Context) error {
 	if err := cmp.Or(a.node.Rejoined(), a.node.CheckCompiled(ctx)); err != nil {
 		return err
 	}
-	// Fail if a peer has fewer faults than this node. Also fail if this node is a follower and no peer could be
-	// compared. A follower has at least one peer, its leader, and that peer may be healthy.
+	// Fail if a peer has fewer faults than this node. A follower with faults also fails if no peer could be compared:
+	// its leader is running and may be healthy, so the faults may be specific to this node.
 	if c := a.node.Compare(); c.Own || c.Unknown && a.node.Store.Follows() {
 		return selfCheckError(c.Faults)
 	}

@@ -75,8 +75,8 @@ func expand(option string, values []string) ([]string, error) {
 	return expanded, nil
 }
 
-// store loads the resource files. If the store has no leader or no space, the previously stored resources are served
-// and loading is retried in the background.
+// store applies the resources from the resource files to the store. If the store has no leader or no space, the node
+// serves the previously stored resources and retries in the background.
 func (a *App) store(ctx context.Context) error {
 	restore, mode := a.lastRestore(), change.Edited
 	if a.node.Running() {
@@ -107,7 +107,7 @@ func (a *App) store(ctx context.Context) error {
 // retryPause is how long to wait before the resource files are tried again.
 const retryPause = 2 * time.Second
 
-// retry loads the resource files until that succeeds, is rejected, or ctx is done.
+// retry calls load until it succeeds, it fails with a permanent error, or ctx is done.
 func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	pause := time.NewTicker(retryPause)
 	defer pause.Stop()
@@ -123,9 +123,10 @@ func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, e
 	}
 }
 
-// maintain looks after the stored record of which resource files were loaded, which the next start depends on. It
-// writes the record when a rolling upgrade completes. It also re-encrypts the record after a restore has replaced the
-// data keys. It never applies the files.
+// maintain keeps the load record usable until ctx ends. That record tells the next start which versions of the resource
+// files were already applied. If it is not stored yet (recorded is false), maintain writes it once a rolling upgrade
+// completes. Restoring a backup replaces the data keys, so maintain also re-encrypts the record after each restore;
+// restore is the ID of the last one seen. The files themselves are never applied here.
 func (a *App) maintain(ctx context.Context, recorded bool, restore string) error {
 	if len(a.objects) == 0 {
 		return nil
@@ -158,7 +159,7 @@ func awaitSetting(ctx context.Context, sub *state.Subscription) error {
 	}
 }
 
-// lastRestore identifies the last restore; it is empty if there was none or the store is not open.
+// lastRestore returns the ID of the last restore from a backup, or "" if there was none or the store is not open.
 func (a *App) lastRestore() string {
 	db := a.node.Store.DB()
 	if db == nil {
@@ -195,7 +196,7 @@ func listedOf(resources manifest.Resources) []change.Listed {
 	return listed
 }
 
-// currentFiles reads the resource files again, without loading them.
+// currentFiles rereads the resource files without applying them. It returns this node's ID and the files' resources.
 func (a *App) currentFiles() (node string, listed []change.Listed, err error) {
 	resources, err := a.readResources(a.bundles.Next())
 	return a.node.Store.Status().ID, listedOf(resources), err

@@ -65,7 +65,8 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	return all, nil
 }
 
-// listensAt returns the addresses at which a listener is reachable. A Unix socket has none.
+// listensAt returns the IP addresses and ports for the Caddy listen address listen. The parameter otherwise is the
+// default for an empty address. The result is empty for a Unix socket.
 func listensAt(ctx context.Context, listen, otherwise string) ([]netip.AddrPort, error) {
 	listen, err := caddy.NewReplacer().ReplaceOrErr(listen, true, true)
 	if err != nil {

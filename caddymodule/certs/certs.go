@@ -1,6 +1,6 @@
 // Package certs provides certificates for domains to Caddy's TLS app. It contains the modules `tls.permission.dgate`
-// and `tls.get_certificate.dgate`, and the node's [Keeper] behind them, which outlives reloads. The keeper tracks
-// issuance through Caddy's events, prefetches certificates, and warns about expiring ones.
+// and `tls.get_certificate.dgate`. Both use the node's [Keeper], which outlives reloads. The keeper tracks issuance
+// through Caddy's events, prefetches certificates, and warns about expiring ones.
 //
 // Package domaintls, which does not depend on Caddy, decides which names may get a certificate and which custom
 // certificate a name is served with.
@@ -152,7 +152,8 @@ type warnings struct {
 // warningPause is the minimum interval between warnings about one limit.
 const warningPause = time.Minute
 
-// first reports whether a warning about limit is due, and if so records it.
+// first reports whether no warning about limit was logged within warningPause. If so, it records now as the time of the
+// last warning.
 func (w *warnings) first(limit domaintls.Refusal, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -23,14 +23,14 @@ type Config struct {
 	begun   atomic.Pointer[begun]
 }
 
-// Begin must be called when the configuration starts. It caches the TLS app, because later lookups through the context
-// would race with Caddy's writes.
+// Begin must be called when the configuration starts. It caches the TLS app, because looking it up through c.ctx later
+// would race with Caddy's writes to the configuration.
 func (c *Config) Begin() { c.begun.Store(&begun{c.tls()}) }
 
 // begun holds what [Config.Begin] caches.
 type begun struct{ tls *caddytls.TLS }
 
-// tls returns Caddy's TLS app, or nil if there is none. All apps must be provisioned.
+// tls returns Caddy's TLS app, or nil if there is none. Call it only after the TLS app has been provisioned.
 func (c *Config) tls() *caddytls.TLS {
 	if c == nil {
 		return nil

@@ -128,8 +128,8 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	failure.Problem, failure.Type = problemOf(err)
 	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)
 	if scope != name {
-		// The failure affects other domains too. Use the latest store revision, so that the backoff applies to the
-		// current version of every domain.
+		// The failure affects other domains too. A backoff ignores domains that are newer than failure.Version, so use
+		// the latest store revision to cover all existing domains.
 		failure.Version = k.node.Store.Status().Applied
 		k.log.GivenUp(name)
 	}
@@ -145,8 +145,8 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	}
 }
 
-// settle loads the certificate for name from storage and records it in k.log. A new certificate means that another node
-// has succeeded, so it clears the last failure.
+// settle loads the certificate for name from storage and records it in k.log. If it is newer than the recorded one,
+// another node has obtained it, so the last failure for name is cleared.
 func (k *Keeper) settle(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
@@ -155,8 +155,9 @@ func (k *Keeper) settle(ctx context.Context, storage certmagic.Storage, name str
 	k.log.Served(name, leaf)
 }
 
-// obtaining records the start of issuance. It is called with the issuance lock held. If another node's attempt failed
-// while this node was waiting for the lock, it returns an error to abort issuance.
+// obtaining records the start of issuance for name. CertMagic holds the issuance lock during the call. Another node's
+// attempt may have failed while this node waited for that lock, so obtaining checks the backoff again and returns an
+// error to abort issuance. Renewals skip this check.
 func (k *Keeper) obtaining(storage certmagic.Storage, name string, renewal bool) error {
 	domain, err := k.Allow(name)
 	if err != nil {

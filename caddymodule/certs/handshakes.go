@@ -14,8 +14,8 @@ import (
 // endKey is the connection context key for the function that cancels the handshake.
 type endKey struct{}
 
-// PrepareServer makes handshakes cancelable on the server of the handler being provisioned; see
-// [Keeper.cancelOnFailure]. The server must not have started yet.
+// PrepareServer lets [Keeper.cancelOnFailure] cancel TLS handshakes on an HTTP server. ctx is the provisioning context
+// of one of the server's handlers. The server must not have started yet.
 func (c *Config) PrepareServer(ctx caddy.Context) {
 	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	if !ok || len(server.TLSConnPolicies) == 0 || slices.Contains(c.servers, server) {
@@ -33,8 +33,9 @@ func (c *Config) PrepareServer(ctx caddy.Context) {
 // certificate.
 const leaderLost = 3
 
-// cancelOnFailure cancels the handshake of ctx if issuance of its certificate fails. Otherwise Caddy would keep the
-// client waiting for minutes while it retries.
+// cancelOnFailure arranges for the handshake with context ctx to be canceled if issuance for name fails, or if storage
+// needs a Raft leader and the cluster stays without one. Otherwise the client would wait for minutes while Caddy
+// retries.
 func (k *Keeper) cancelOnFailure(ctx context.Context, storage certmagic.Storage, name string) {
 	end, ok := ctx.Value(endKey{}).(context.CancelFunc)
 	if !ok {

@@ -29,8 +29,8 @@ func (k *Keeper) takeOver() {
 }
 
 // takeOver evicts the managed certificate for name from Caddy's cache, so that a domain's custom certificate is served
-// instead. It does nothing and returns false unless there is such a certificate and the automation policy uses
-// [Manager].
+// instead. It does nothing and returns false if name has no custom certificate, if Caddy's own configuration provides a
+// certificate for name, or if the automation policy does not use [Manager].
 func (c *Config) takeOver(name string) bool {
 	if c.keeper.Certificate(name) == nil || c.serves(name) {
 		return false
@@ -43,7 +43,8 @@ func (c *Config) takeOver(name string) bool {
 	return true
 }
 
-// cached records that Caddy has cached a managed certificate for name.
+// cached is called when Caddy has cached a managed certificate for name. If a custom certificate takes precedence, the
+// managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in the keeper's log.
 func (c *Config) cached(name string) {
 	if !c.takeOver(name) && c.keeper.allows(name) && !c.serves(name) {
 		c.keeper.log.Served(name, obtained(name))

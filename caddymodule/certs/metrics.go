@@ -31,7 +31,7 @@ func (*Keeper) Describe(out chan<- *prometheus.Desc) {
 	}
 }
 
-// held counts the certificates of one domain.
+// held is the number of a domain's certificates and their earliest expiry time.
 type held struct {
 	count int
 	end   time.Time

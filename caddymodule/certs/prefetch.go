@@ -23,8 +23,8 @@ const (
 	prefetchLock = "dgate/prefetch"
 )
 
-// prefetch obtains certificates for domains with prefetch enabled. One node at a time does so; the others find them
-// in storage.
+// prefetch obtains certificates for domains with prefetch enabled, until ctx ends. Only one node prefetches at a time;
+// the other nodes load the certificates from storage.
 func (k *Keeper) prefetch(ctx context.Context) {
 	tries := map[string]try{}
 	timer := time.NewTimer(0)
@@ -49,8 +49,8 @@ func (k *Keeper) prefetch(ctx context.Context) {
 	}
 }
 
-// try is the prefetch state of a name. The name is skipped until the given time, or until the configuration or the
-// domain changes.
+// try records the last prefetch attempt for a name. The name is skipped until its retry is due, or until the
+// configuration or the domain changes.
 type try struct {
 	config  *Config
 	version uint64    // the domain's version at the time of the attempt
@@ -152,7 +152,8 @@ func (k *Keeper) unlock(ctx context.Context, lock interface{ Unlock(context.Cont
 	}
 }
 
-// obtainOne makes Caddy obtain the certificate for name, as it would on demand. It reports whether there is one now.
+// obtainOne makes Caddy obtain the certificate for name, as a handshake would. It reports whether name has a
+// certificate afterward.
 func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, prefetchTimeout)
 	defer cancel()

@@ -75,8 +75,8 @@ func readRetryAfter(text string, now time.Time) time.Time {
 	return at
 }
 
-// withTime appends the retry time to a problem's detail, unless it has one. Data that is not a JSON object is
-// returned unchanged.
+// withTime appends the retry time at to the detail field of the ACME problem in data. It returns data unchanged if the
+// detail already states a retry time, or if data is not a JSON object.
 func withTime(data []byte, at time.Time) []byte {
 	var problem map[string]any
 	if json.Unmarshal(data, &problem) != nil || problem == nil {

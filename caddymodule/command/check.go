@@ -147,7 +147,7 @@ func withNamespace(resources manifest.Resources, name string) manifest.Resources
 	return append(manifest.Resources{{Object: namespace}}, resources...)
 }
 
-// validator is implemented by the dgate app, whose package imports this one.
+// validator is the part of the dgate app that check needs. Importing the app's package would be an import cycle.
 type validator interface {
 	TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error)
 }

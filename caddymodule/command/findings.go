@@ -63,7 +63,8 @@ func located(level, text string, places manifest.Places) finding {
 	return f
 }
 
-// listed returns the position in a resource file as a message prefix, or "" if the position is in module code.
+// listed returns the "file:line: " prefix for a finding in a resource file. It returns "" if the file is unknown, or if
+// the finding is in module code, where positions have a column.
 func (f finding) listed() string {
 	if f.File == "" || f.Column > 0 {
 		return ""

@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/types"
 )
 
-// template holds the files of a new project, except for this version's type declarations and schema.
+// template holds the files of a new project. writeProject adds the type declarations and the schema.
 //
 //go:embed template
 var template embed.FS

@@ -11,11 +11,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
-// envfileUsage is the help of --envfile for the commands that have a default.
+// envfileUsage is the help text of --envfile for commands that read the project's .env by default.
 const envfileUsage = envfile.Usage + ` (default: the project's .env; "" for none)`
 
-// findEnv returns the nearest .env file in or above dir, or "". Outside roots and the working directory, the file
-// must be next to a resources.yaml.
+// findEnv returns the nearest .env file in dir or its ancestors, or "". A directory is searched only if it is within
+// one of roots, is within the working directory, or contains a resources.yaml.
 func findEnv(dir string, roots []string) string {
 	dir, _ = filepath.Abs(dir) // on error, dir is empty and matches no root
 	contains := func(root string) bool {

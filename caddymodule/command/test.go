@@ -80,7 +80,7 @@ func (t tests) run(cmd *cobra.Command, paths []string) error {
 	return t.once(ctx, cmd.OutOrStdout(), names)
 }
 
-// once runs the given test files once.
+// once runs the named test files and prints their results. The returned error carries the exit code.
 func (t tests) once(ctx context.Context, out io.Writer, names []string) error {
 	report := moduletest.Report{Out: out, Style: styleOf(out)}
 	var files []moduletest.File

@@ -15,7 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
 
-// testPause is the interval at which files are polled. A changed file is read after the second poll.
+// testPause is the interval at which files are polled. Tests rerun once a changed file is the same in two consecutive
+// polls.
 const testPause = 30 * time.Millisecond
 
 // again runs the tests, and reruns them whenever files change. If only test files have changed, it reruns only those
@@ -51,7 +52,7 @@ func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 	return nil
 }
 
-// foldersOf returns the folders whose files tests may use.
+// foldersOf returns the distinct directories in paths, with each file replaced by its parent directory.
 func foldersOf(paths []string) []string {
 	folders := make([]string, len(paths))
 	for i, path := range paths {

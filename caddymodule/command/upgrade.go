@@ -23,8 +23,9 @@ type storedRoute struct {
 	*resource.Route
 	service *resource.Service // nil if the route has no service
 	steps   []storedStep      // the namespace's steps, then the service's, then the route's
-	// besideUnchecked is true if this route has a guard that another route in its namespace lacks. A guard is any step
-	// that can reject requests. The other route must have a path parameter or a wildcard.
+	// besideUnchecked is true if a request might bypass one of this route's guards through another route: one in the
+	// same namespace that has a path parameter or wildcard, and lacks the guard. A guard is any step that can reject
+	// requests.
 	besideUnchecked bool
 }
 

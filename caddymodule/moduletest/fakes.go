@@ -56,8 +56,8 @@ func (f *fakes) failure() goja.Value {
 	return obj
 }
 
-// late returns the first fake upstream failure that no request has reported, and clears the list. Such failures happen
-// after the response, for example in ctx.waitUntil.
+// late returns the first failure left in f.failed at the end of a test, and clears the list. Such a failure happened
+// after the response, for example in ctx.waitUntil, so the test's request could not report it.
 func (f *fakes) late() error {
 	if len(f.failed) == 0 {
 		return nil
@@ -67,7 +67,8 @@ func (f *fakes) late() error {
 	return &js.Error{Kind: js.Reject, Message: "after the response: " + first.text}
 }
 
-// know records the addresses of services.
+// know records the upstream addresses of the services in all, so that a request to an address can be passed to the fake
+// that is registered under the service's name.
 func (f *fakes) know(all manifest.Resources) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -216,7 +217,7 @@ func (f *fakes) find(address, service string) goja.Value {
 	return nil
 }
 
-// unknown returns the error for an address without a fake, which explains how to add one.
+// unknown returns the error for a request to an address that has no fake. The message explains how to add the fake.
 func (f *fakes) unknown(address string, u *url.URL) error {
 	name := f.names(address, "")[0]
 	if name == address {

@@ -42,7 +42,7 @@ type file struct {
 	missing []string // the placeholders of secrets and keys that had no value
 }
 
-// nowhere is the network of the test code itself. It rejects all connections.
+// nowhere is the network behind the global fetch function in test code. It rejects all connections.
 type nowhere struct{}
 
 func (nowhere) Dial(_ context.Context, address string, _ bool) (net.Conn, error) {

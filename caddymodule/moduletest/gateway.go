@@ -29,8 +29,8 @@ var source string
 
 var script = native.NewScript("gateway", source, nil) //nolint:gochecknoglobals // a constant
 
-// gateway is a gateway created by a test. It is opened on first use, because files are also loaded just to list their
-// tests.
+// gateway backs the object that gateway(…) returns to a test. The real gateway is opened on first use, so that loading
+// a file just to list its tests opens nothing.
 type gateway struct {
 	log   *zap.Logger
 	env   map[string]string
@@ -118,7 +118,7 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	if g.real != nil || g.err != nil {
 		return g.real, g.err
 	}
-	ctx = context.WithoutCancel(ctx) // later tests share the result
+	ctx = context.WithoutCancel(ctx) // later tests reuse g.real or g.err, so ignore this test's cancellation
 	real, err := offline.New(ctx, offline.Options{Network: g.back, Env: g.env, Logger: g.log})
 	if err == nil {
 		err = g.apply(ctx, real, g.first)

@@ -13,7 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// pipe is a body that a test writes. Writes never block, because the test itself may be the reader.
+// pipe buffers a response body that a fake upstream streams. Writes never block, because the test that reads the body
+// may run on the same event loop as the fake.
 type pipe struct {
 	mu    sync.Mutex
 	more  *sync.Cond

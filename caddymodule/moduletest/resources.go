@@ -26,7 +26,7 @@ type resources struct {
 	env    map[string]string
 }
 
-// read parses an argument: a file name, an object, or an array of these.
+// read parses the resources argument of gateway(…) or apply(…): a file name, an object, or an array of these.
 func (f *file) read(vm *js.VM, v goja.Value, env map[string]string) resources {
 	r := resources{file: f, env: env}
 	if native.TypeName(v) == "Array" {

@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// abortedEvent is emitted on the node that has ended a canary because of its errors.
+// abortedEvent is emitted by the node that aborts a canary for having too many errors or being out of date.
 const abortedEvent = "dgate.candidate_aborted"
 
 // canaryPilot advances or aborts one running canary. Any node can abort a canary, but only the leader advances it.

@@ -172,8 +172,8 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 // openGrace is how long after the end of a rehearsal its requests may take to finish.
 const openGrace = 2 * time.Second
 
-// finished reports whether a candidate has ended and its request counts are final. If the candidate has ended, it also
-// stops the counting.
+// finished reports whether candidate t has ended and its request counts are final. As a side effect, it stops t.Tally
+// from counting once t has ended.
 func finished(t *gateway.Candidate) bool {
 	switch now := time.Now(); {
 	case !t.Record.Over(now):

@@ -22,7 +22,8 @@ import (
 
 // Settings are the options of a node that can change while it runs.
 type Settings struct {
-	// ManualSchedules keeps scheduled modules from running by themselves. It is read when the node starts.
+	// ManualSchedules disables the scheduler, so that scheduled modules run only on request. It is read when the node
+	// starts.
 	ManualSchedules bool
 	Logger          *zap.Logger
 	// Fetch restricts the destinations of scripts.
@@ -96,7 +97,7 @@ func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 	return nil
 }
 
-// Prepare lets modules use the store while c is still being provisioned.
+// Prepare lets Caddy modules use the store while c is still being provisioned.
 //
 // If the store is open, Prepare adds c's encryption keys, which a module may need to decrypt certificates. If the store
 // is not open and no configuration has started, Prepare applies the settings needed to open it.
@@ -129,8 +130,8 @@ func (n *Node) Configure(c *Config) error {
 // Running reports whether a configuration has started. If so, loading another configuration is a reload.
 func (n *Node) Running() bool { return n.config() != nil }
 
-// config returns the newest active configuration whose apps have all started, or nil. The node's background work uses
-// it. If Caddy abandons that configuration because of a later error, the previous one takes over.
+// config returns the configuration for the node's background work: the newest active one whose apps have all started,
+// or nil. If Caddy abandons that configuration because of a later error, config returns the previous one again.
 func (n *Node) config() *Config {
 	for _, c := range slices.Backward(*n.configs.Load()) {
 		if c.began.Load() && c.ctx.Err() == nil {
@@ -156,8 +157,8 @@ func (n *Node) Unconfigure(c *Config) {
 	n.Backups.Configure(rest[len(rest)-1].Backup)
 	n.Certs.Wake()
 	if n.Open() {
-		// Unlock again with the previous configuration's keys. The failed configuration may have encrypted data with
-		// its own keys, which would be unreadable after a restart.
+		// Re-encrypt the data keys with the restored configuration's encryption key. The failed configuration may have
+		// encrypted them with its own key, which would leave secrets unreadable after a restart.
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		n.Unlock(ctx)

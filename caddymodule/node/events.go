@@ -35,7 +35,7 @@ func eventData(key resource.Key, index uint64, deleted bool) map[string]any {
 }
 
 // announceAll emits an event for each change on sub until the node is closed. Slow event handlers block only this
-// goroutine. If they fall so far behind that the feed drops changes, they miss those events.
+// goroutine. If it falls so far behind that sub drops changes, no events are emitted for the dropped changes.
 func (n *Node) announceAll(ctx context.Context, sub *state.Subscription) {
 	defer close(n.announced)
 	for {

@@ -34,9 +34,9 @@ func (n *Node) stepDown() {
 	})
 }
 
-// stepDownDelay returns how long to wait before calling stepDown once Caddy begins to exit. A node cannot write after
-// it has left its cluster. It therefore remains a member during shutdown_delay, plus some time for the last requests.
-// Closing the node ends the wait early.
+// stepDownDelay returns how long to wait before calling stepDown once Caddy begins to exit. With leave_on_exit,
+// stepDown leaves the cluster, after which requests can no longer write to the store. The delay therefore covers
+// shutdown_delay, plus exitTimeout for the last requests. If the node closes sooner, close calls stepDown itself.
 func (c *Config) stepDownDelay() time.Duration {
 	if c.Cluster == nil || !c.Cluster.LeaveOnExit {
 		return 0

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// metrics exposes a node's counters. Like the node, it outlives configurations, each of which adds it to its own
-// registry.
+// metrics is a node's Prometheus collector. It survives reloads: each Caddy configuration registers the same collector
+// in its own registry.
 //
 // Label values are resource names or come from fixed sets, never from client input.
 type metrics struct {
@@ -166,7 +166,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// collectDurations sends a histogram, unless nothing has been counted.
+// collectDurations sends durations to out as a histogram. If there are no samples, it sends nothing and returns false.
 func collectDurations(out chan<- prometheus.Metric, d *prometheus.Desc, durations *telemetry.Durations, labels ...string) bool {
 	atMost, count, sum := durations.Read()
 	if count == 0 {
@@ -188,7 +188,6 @@ func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metri
 	return prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 }
 
-// boolToFloat converts a bool to a gauge value.
 func boolToFloat(b bool) float64 {
 	if b {
 		return 1

@@ -39,7 +39,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// Timeouts for a script or a reload that waits for the store, and for closing the store.
+// StartTimeout limits how long a script or a reload waits for the store. stopTimeout limits each stage of closing the
+// node.
 const (
 	StartTimeout = 30 * time.Second
 	stopTimeout  = 10 * time.Second
@@ -80,7 +81,7 @@ type Node struct {
 	fetchMu    sync.Mutex // serializes calls to Fetch.Configure
 	metrics    *metrics
 	peerCounts peerCounts
-	settings   atomic.Pointer[Settings] // the settings of the newest started configuration
+	settings   atomic.Pointer[Settings] // the settings in effect; set by Use and Prepare
 
 	configuring sync.Mutex                // serializes changes to settings and configs
 	configs     atomic.Pointer[[]*Config] // the running configurations, oldest first
@@ -174,8 +175,8 @@ func (n *Node) kekSource() keyring.Source {
 // provisioning, when scripts are validated before the node has its settings.
 type envKey struct{}
 
-// WithEnv exposes the named environment variables to scripts validated under the returned context. It is for
-// provisioning.
+// WithEnv returns a context in which scripts can read the named environment variables. Use it to validate scripts
+// during provisioning, before the node has the new configuration's settings.
 func WithEnv(ctx context.Context, names []string) context.Context {
 	return context.WithValue(ctx, envKey{}, names)
 }
@@ -250,8 +251,8 @@ func (n *Node) Start(ctx context.Context) error {
 	return err
 }
 
-// Unlock makes secrets readable with the keys of the newest configuration. Everything else works while they are
-// locked.
+// Unlock makes secrets readable with the encryption keys of the newest configuration. A failure is only logged, because
+// everything that needs no secret keeps working.
 func (n *Node) Unlock(ctx context.Context) {
 	n.unlocked(n.Keys.Unlock(ctx))
 }
@@ -268,7 +269,8 @@ func (n *Node) unlocked(renewed int, err error) {
 	}
 }
 
-// serve opens the store and starts following it. opened is false if the store was already open.
+// serve opens the store, builds the first routing table and starts the background work. opened is false if the store
+// was already open.
 func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -315,8 +317,8 @@ func (n *Node) follow(ctx context.Context, follower *gateway.Follower) {
 	}
 }
 
-// Destruct implements [caddy.Destructor]. It is called when no configuration uses the node. At process exit, the node
-// is closed last.
+// Destruct implements [caddy.Destructor]. It closes the node once no configuration uses it. If the process is exiting,
+// closing is deferred; see [Node.closeAtExit].
 func (n *Node) Destruct() error {
 	if n.closeAtExit() {
 		return nil

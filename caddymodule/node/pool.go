@@ -101,8 +101,8 @@ func Directory(option, dir string) (string, error) {
 	return dir, checkShellWords(option, dir)
 }
 
-// checkShellWords rejects path elements that a shell would expand but Caddy does not. An existing directory with such
-// a name is accepted, since it already holds data.
+// checkShellWords rejects path elements such as ~ and $HOME, which a shell would expand but Caddy does not. If dir
+// already exists under that literal name, it is accepted, since it may hold data.
 func checkShellWords(option, dir string) error {
 	for word := range strings.SplitSeq(dir, string(filepath.Separator)) {
 		if word != "~" && !strings.HasPrefix(word, "$") {

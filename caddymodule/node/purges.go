@@ -90,7 +90,8 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	}, err
 }
 
-// purgeSince applies the purges that follow the purge with the given ID. It returns the ID of the newest purge.
+// purgeSince applies the purges in last that follow the one with ID done, and returns the newest ID. If unseen purges
+// may have been dropped from last, it clears the whole cache instead.
 func (n *Node) purgeSince(last []purge, done string) string {
 	if len(last) == 0 {
 		return done

@@ -30,7 +30,7 @@ func jobOf(m *resource.Module) schedule.Job {
 	return schedule.Job{Name: jobName(m.Key()), Schedule: m.Schedule, Since: m.UpdatedAt}
 }
 
-// jobName names the job of a module, and its lock.
+// jobName returns the name of a scheduled module's job, which is also the name of the job's lock.
 func jobName(module resource.Key) string { return scheduledJobs + module.Namespace + "/" + module.Name }
 
 // scheduler returns the scheduler for modules. Each scheduled run happens on only one node of the cluster.
@@ -75,7 +75,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 	}
 }
 
-// RunScheduled runs a scheduled module on this node, as soon as it is not running anywhere in the cluster.
+// RunScheduled waits until no node is running the scheduled module, and then runs it on this node.
 func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 	if err := n.Gateway.CheckScheduled(module); err != nil {
 		return err
@@ -88,8 +88,8 @@ func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 	return err
 }
 
-// holding calls the given function and then releases the lock. If the lock is lost, the function's context is canceled
-// before another node can acquire the lock.
+// holding calls run and then releases lock. If the lock is lost, run's context is canceled before another node can
+// acquire the lock.
 func (n *Node) holding(ctx context.Context, lock *raftstorage.Lock, run func(context.Context)) {
 	defer func() {
 		late, done := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)

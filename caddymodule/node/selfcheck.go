@@ -20,8 +20,8 @@ const (
 	compareTimeout = 500 * time.Millisecond
 	// rejoinTimeout bounds the wait for the leader or the peers in the startup probe.
 	rejoinTimeout = 2 * time.Second
-	// probeReuse is how long peer responses are cached. Probes need no token, so they must not each cause requests to
-	// peers.
+	// probeReuse is how long peer responses are cached. Probes are unauthenticated, so without a cache any client could
+	// make this node flood its peers with requests.
 	probeReuse = time.Second
 )
 
@@ -40,7 +40,7 @@ func (n *Node) SelfCheck() adminapi.Faults {
 	return faults
 }
 
-// resourceFaults is the part of the self-check that affects clients.
+// resourceFaults returns the faults that affect clients: those of secrets, modules, policies and routes.
 func (n *Node) resourceFaults() (faults adminapi.Faults) {
 	add := func(check string, errs ...error) {
 		for _, err := range errs {
@@ -77,7 +77,7 @@ type PeerCheck struct {
 	Faults int `json:"faults"`
 	// Applied is the last log entry that the node has applied.
 	Applied uint64 `json:"applied"`
-	// Serving is false if the node cannot take traffic regardless of its faults, as while it starts or exits.
+	// Serving is false if the node cannot take traffic for a reason other than its faults, such as starting or exiting.
 	Serving bool `json:"serving"`
 	// Pool names the group of nodes that are assumed to share a load balancer. It is empty for nodes of an earlier
 	// release.
@@ -108,7 +108,8 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 }
 
 // PeerChecks returns the self-checks of the peers that respond, by node ID. A peer of an earlier release has no
-// self-check and counts as healthy. This makes a rolling upgrade stop at the first node that the new release breaks.
+// self-check and counts as healthy. An upgraded node with faults then compares worse than that peer and fails its
+// startup probe, which stops the rolling upgrade.
 func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()

@@ -15,8 +15,8 @@ const catchUpWait = 2 * time.Second
 // Serving reports whether the last [Node.CheckServing] has succeeded. It is cheap enough for every request.
 func (n *Node) Serving() bool { return n.serving.Load() }
 
-// CheckServing returns nil if the routing table has the cluster's resources. They may be outdated, as on a node
-// without a leader.
+// CheckServing returns nil if this node has received its cluster's resources and compiled them into the routing table.
+// It does not guarantee that they are current: a node that has lost its leader still passes.
 func (n *Node) CheckServing(ctx context.Context) error {
 	if !n.Open() {
 		return errors.New("the store is not open yet")
@@ -34,8 +34,9 @@ func (n *Node) CheckServing(ctx context.Context) error {
 	return err
 }
 
-// openedComplete is like [Node.Opened], but fails on a cluster member that has not caught up yet. Routes already make
-// this check. It is repeated for documents and secrets because scripts can also run outside routes.
+// openedComplete is like [Node.Opened], but fails on a cluster member that has not caught up yet, whose documents and
+// secrets may be incomplete. Requests to routes are already rejected in that state, but scripts can also run outside
+// routes.
 func (n *Node) openedComplete(ctx context.Context) (*change.Writer, error) {
 	w, err := n.Opened(ctx)
 	if err != nil || n.Serving() {

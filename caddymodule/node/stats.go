@@ -86,8 +86,8 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 const (
 	// maxQuotaChecks bounds the lookups for one namespace to about a second of work.
 	maxQuotaChecks = 2_000_000
-	// reusePerCheck, multiplied by the number of lookups in a scan, is how long the scan's result is cached. This
-	// limits the cost of repeated scans to a few percent of a CPU core.
+	// reusePerCheck is the cache lifetime that each lookup adds to a scan's result. Larger scans are thus repeated less
+	// often, which limits their cost to a few percent of a CPU core.
 	reusePerCheck = 100 * time.Microsecond
 	// maxReuse is the longest time that a result is cached. Scans with at most minReused lookups are not cached.
 	maxReuse  = time.Minute

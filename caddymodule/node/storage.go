@@ -81,7 +81,8 @@ func (s *Storage) running(ctx context.Context) backend {
 	return other
 }
 
-// mustExist keeps the caddy storage command from creating a new store.
+// mustExist returns an error if this process is `caddy storage` and there is no store at key. That command must not
+// create a store.
 func mustExist(key Key) error {
 	if !isCommand("storage") || key.Memory {
 		return nil

@@ -49,7 +49,7 @@ type Options struct {
 	Directives handlers.Directives
 }
 
-// Gateway is a gateway with resources of its own. Close must be called.
+// Gateway is an in-memory gateway with its own store. The caller must call Close.
 type Gateway struct {
 	node     *node.Node
 	proxy    *handlers.Proxy
@@ -69,7 +69,8 @@ var environment = sync.OnceValues(func() (caddy.Context, error) {
 
 type configKey struct{}
 
-// Within makes [New] load Caddy modules in an existing configuration. The gateway may outlive that configuration.
+// Within returns a context that makes [New] load Caddy modules in config instead of provisioning an empty
+// configuration. The gateway may outlive config.
 func Within(ctx context.Context, config caddy.Context) context.Context {
 	config.Context = context.WithoutCancel(config.Context)
 	return context.WithValue(ctx, configKey{}, config)

@@ -49,8 +49,8 @@ func AdminConfig(ctx caddy.Context) *caddy.AdminConfig {
 	return config.Admin
 }
 
-// HasPermission reports whether on-demand TLS has a permission module. After provisioning, only an unexported field
-// holds it.
+// HasPermission reports whether on-demand TLS has a permission module. Provisioning clears PermissionRaw and keeps the
+// loaded module in an unexported field, so both are checked.
 func HasPermission(app *caddytls.TLS) bool {
 	if app.Automation == nil || app.Automation.OnDemand == nil {
 		return false

@@ -10,15 +10,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// most is the maximum number of resources copied per kind. Modules and routes are copied only if the tested module
-// needs them.
+// most is the maximum number of resources of one kind that addAll copies. It does not apply to modules and routes,
+// which are copied only if the tested module needs them.
 const most = 1000
 
 // ownRoute names the route and service created for a module that no route uses.
 const ownRoute = "test"
 
-// copyOf returns the resources that a gateway needs to run the given module. If no route uses the module, it creates
-// one.
+// copyOf returns changes that copy module, and the resources that it needs, into a test gateway. If no route uses the
+// module, copyOf adds a test route and returns it as own.
 func copyOf(db *state.DB, module *resource.Module) (changes []change.Change, own *resource.Route, err error) {
 	c := copier{found: map[resource.Key]resource.Object{module.Key(): module}}
 	err = db.View(func(r *state.Reader) error {
@@ -77,7 +77,7 @@ func (c *copier) gather(module *resource.Module) error {
 	if err := c.addRoute(module); err != nil || holder.Kind == "" {
 		return err
 	}
-	c.own.Modules = nil // the module runs as a step, with its options
+	c.own.Modules = nil // holder already lists the module as a step, with options
 	err := c.add(holder)
 	if service, ok := c.found[holder].(*resource.Service); ok {
 		c.own.Use = service.Use
@@ -128,8 +128,8 @@ func (c *copier) addAll(kind, namespace string) error {
 	return nil
 }
 
-// addRoute creates a catch-all route for the module. The route also gets the other modules whose names appear in the
-// module's source.
+// addRoute creates a catch-all route for module. Any other module whose name appears in the source is added to the
+// route too, in case module imports it.
 func (c *copier) addRoute(module *resource.Module) error {
 	names := []string{module.Name}
 	for record, err := range c.reader.List("module", module.Namespace) {

@@ -56,7 +56,8 @@ type guards struct {
 // members is a JSON object.
 type members = map[string]json.RawMessage
 
-// adapt rewrites a list of steps.
+// adapt returns the steps in use with their jwt policies switched to signingKey. If g.skip is set, it removes the
+// guards instead.
 func (g *guards) adapt(use json.RawMessage) (json.RawMessage, error) {
 	if use == nil {
 		return nil, nil

@@ -99,7 +99,7 @@ func store(ctx context.Context, w *change.Writer, changes []change.Change) error
 	return err
 }
 
-// complete adds an upstream to a route whose module has no requestHandler.
+// complete points the generated test route at the mock upstream, unless a requestHandler hook will respond to request.
 func complete(ctx context.Context, gateway *offline.Gateway, route *resource.Route, request explain.Request) error {
 	request.Namespace = route.Namespace
 	found, err := gateway.Explain(ctx, request)

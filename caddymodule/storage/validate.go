@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/certstore"
 )
 
-// validating is the storage of a configuration that is only validated. It reads from a running process, if any, and
-// writes to a temporary directory: validation must not create a store, join a cluster or create a CA.
+// validating is the certificate storage for `caddy validate`. Validation must not create a store, join a cluster or
+// store a CA, so writes go to a temporary directory. Reads fall back to the store of a running Caddy process, if any.
 type validating struct {
 	key node.Key
 

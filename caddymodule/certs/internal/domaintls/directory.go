@@ -182,8 +182,8 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resour
 	return nil, resource.Key{}
 }
 
-// Elsewhere finds the names whose requests are routed to a namespace other than key.Namespace. It maps each such name
-// to that other namespace. The certificate of the domain identified by key is not served for these names.
+// Elsewhere returns those names that are routed to a namespace other than key.Namespace, each mapped to the namespace
+// that gets its requests. key identifies a domain, whose certificate is not served for the returned names.
 func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]string {
 	t := d.table.Load()
 	elsewhere := map[string]string{}

@@ -71,10 +71,10 @@ type Limiter struct {
 	refused map[Refusal]uint64
 }
 
-// group is the key of a counter.
+// group identifies the orders that count against the same limit; its fields are those of [limit].
 type group struct{ option, of string }
 
-// taken is an order that counts against a limit until the given time.
+// taken is a counted order. Its until field is when the order stops counting against the limit.
 type taken struct {
 	name  string
 	until time.Time

@@ -15,7 +15,8 @@ type Failure struct {
 	Type string
 	// Issuers identifies the issuers that were tried, or is "" if unknown.
 	Issuers string
-	// Version is a store revision. The failure does not apply to domains changed after that revision.
+	// Version is a store revision. A domain that was changed after that revision may retry without waiting for the
+	// backoff.
 	Version uint64
 }
 
@@ -195,7 +196,7 @@ func (l *Log) Waits(name string, now time.Time, version uint64, issuers string) 
 	return Record{}, false
 }
 
-// remembered is how long a failure is kept after its backoff ends, if there is no retry.
+// remembered is how long a failure record is kept after its backoff ends, unless another attempt replaces it.
 const remembered = 24 * time.Hour
 
 // Ended reports whether a failure is old enough to be forgotten.

@@ -18,7 +18,7 @@ type entry struct {
 	res      *resource.Domain
 	patterns []resource.HostPattern
 	own      *tls.Certificate // the custom certificate, with Leaf set; nil if absent or unreadable
-	err      error            // why the custom certificate has no private key, or nil
+	err      error            // why the custom certificate is unusable, or nil
 }
 
 // matches reports whether one of the patterns matches name.
@@ -26,7 +26,7 @@ func (e *entry) matches(name string) bool {
 	return slices.ContainsFunc(e.patterns, func(p resource.HostPattern) bool { return p.Match(name) })
 }
 
-// names reports whether one of the patterns is the name itself.
+// names reports whether the domain lists name as an exact pattern.
 func (e *entry) names(name string) bool {
 	return slices.ContainsFunc(e.patterns, func(p resource.HostPattern) bool {
 		return p.Form == resource.HostExact && p.Text == name
@@ -178,9 +178,9 @@ func (t *table) pattern(name string, now time.Time) (pattern string, ok bool) {
 	return name, true
 }
 
-// own returns the domain whose custom certificate is served for name, or nil. Only domains in the namespace that the
-// name is routed to qualify. A usable, currently valid certificate is preferred, and then an exact one over a
-// wildcard.
+// own returns the domain whose custom certificate is served for name, or nil. Only domains in the namespace that name
+// is routed to qualify. Usable, currently valid certificates take precedence. In a tie, a certificate for the exact
+// name wins over a wildcard certificate.
 func (t *table) own(name string, now time.Time) *entry {
 	exact, valid := t.pick(t.named[name], name, now)
 	if valid {
