@@ -70,7 +70,8 @@ func (a *autopilot) leadOnce(ctx context.Context) error {
 	if err := a.finishRecovery(ctx); err != nil {
 		return err
 	}
-	// Update the leader's own member record. A failure must not block the steps below.
+	// Update the leader's own member record. upsertErr is returned only at the end, so that it does not prevent the
+	// remaining steps.
 	replaced, upsertErr := a.upsert(ctx, a.nodeInfo())
 	if replaced != "" {
 		a.supersede(replaced)
@@ -115,7 +116,8 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 			asked = append(asked, server)
 		}
 	}
-	// Read the indexes before the queries, so that entries added meanwhile do not count as lag.
+	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
+	// the servers appear to lag.
 	last, applied := a.raftNow().LastIndex(), a.db.Applied()
 	infos, errs := a.askMembers(ctx, asked)
 	problems := map[string]error{}
@@ -191,7 +193,8 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	return nil
 }
 
-// demote demotes a voter that is configured as an edge.
+// demote demotes a voter that is configured as an edge. If that voter is this leader, demote transfers leadership
+// instead, and the next leader performs the demotion.
 func (a *autopilot) demote(id string) error {
 	if id == string(a.id()) {
 		return a.handOver("")

@@ -16,7 +16,8 @@ import (
 func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeInfo) (any, error) {
 	cluster := a.db.ClusterID()
 	switch {
-	// After a recovery, the two cluster IDs differ until the new ID is committed. Joins must wait for that.
+	// During a recovery, boundTo already returns the new cluster ID while the state still has the old one. Reject joins
+	// until the new ID is committed.
 	case !a.leads() || cluster != a.boundTo():
 		return nil, notLeader()
 	case from.ServerID != in.ID:

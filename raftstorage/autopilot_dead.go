@@ -17,7 +17,9 @@ type serverHealth struct {
 	silent  time.Duration // how long the server has not responded to this leader
 }
 
-// dead returns the ID of a server to remove, or "". Non-voters get a longer timeout, because nothing depends on them.
+// dead returns the ID of a server to remove, or "". A voter must have been unresponsive for longer than afterVoter, and
+// a non-voter for longer than afterOther. The latter timeout is longer, because a dead non-voter does not affect
+// quorum.
 //
 // Automatic removal is stricter than manual removal. A voter is removed only if a healthy non-voter can replace it. In
 // addition, the remaining voters must have a healthy quorum, and at least three healthy servers must be eligible to
@@ -49,8 +51,8 @@ func dead(servers []serverHealth, afterVoter, afterOther time.Duration) string {
 	return ""
 }
 
-// removeDead removes at most one dead server. The timeouts start when this leader noticed the failure, so a new leader
-// restarts them.
+// removeDead removes at most one dead server. A server's downtime is measured from when this leader first found it
+// unresponsive, so it is reset whenever the leader changes.
 func (a *autopilot) removeDead(ctx context.Context) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()

@@ -32,7 +32,8 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	if err := context.Cause(ctx); err != nil {
-		// The sender may have restarted while we waited for the lock. Do not overwrite the record of its new process.
+		// The request ended while we waited for the lock, possibly because the sender restarted. Saving g now could
+		// overwrite the record of the sender's new process.
 		return "", err
 	}
 	records, versions, err := a.records()
@@ -50,7 +51,7 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 	}
 	a.contacts.pulse(g)
 	next := recordOf(g, record)
-	moved := a.moveServer(g.ID, g.Address) // save the record even if this fails
+	moved := a.moveServer(g.ID, g.Address) // the record is saved below even if the move fails
 	if known && sameRecord(record, next) {
 		return "", moved
 	}
@@ -126,8 +127,8 @@ func (a *autopilot) moveServer(id, address string) error {
 	return a.moveServer(string(other.ID), now) // the recursion ends at a server whose address is up to date
 }
 
-// placeholder is appended to a server ID to form a temporary unique address. It is never dialed, because servers are
-// dialed at the address that they last reported.
+// placeholder is appended to a server ID to form a unique address, which moveServer uses temporarily while servers swap
+// addresses. That address is never dialed, because the transport prefers a server's last reported address.
 const placeholder = ".invalid:1"
 
 // writeAddress changes the address of a server in the configuration.

@@ -17,7 +17,8 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 	if !a.leads() {
 		return nil, notLeader()
 	}
-	// Hold the lock for the whole removal. Two removals that are each safe can together lose quorum.
+	// Hold the lock from the quorum check until the server is removed. Otherwise, two concurrent removals could each
+	// pass the check and together leave the cluster without a quorum.
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	servers := a.servers()

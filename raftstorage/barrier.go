@@ -42,7 +42,8 @@ func (s *store) catchUp(ctx context.Context) error {
 // agreed is a leader's response that carries a committed index.
 type agreed struct {
 	Index uint64 `json:"index"`
-	// Counted holds the documents that the command incremented, by operation index.
+	// Counted holds the new contents of each document that a forwarded command incremented. The key is the position of
+	// the operation in the command.
 	Counted map[int][]byte `json:"counted,omitempty"`
 }
 

@@ -85,7 +85,8 @@ func (s *store) completeLater() {
 	})
 }
 
-// complete records that the state has caught up.
+// complete records that the state has caught up with the cluster. It removes the marker files, so that after a restart
+// the node can serve requests without a leader.
 func (d *data) complete() {
 	if !d.partial.Load() {
 		return

@@ -39,8 +39,8 @@ type Config struct {
 	Asked map[string]func(ctx context.Context, question []byte) (any, error)
 	// SnapshotEntries is the number of log entries between snapshots. Default: 8,192.
 	SnapshotEntries uint64
-	// SnapshotBytes is the log growth in bytes that triggers a snapshot; the size of the state is used if it is larger.
-	// Default: 64 MiB.
+	// SnapshotBytes is how many bytes the log must grow by to trigger a snapshot. If the state is larger than this, the
+	// log must grow by the size of the state instead. Default: 64 MiB.
 	SnapshotBytes int64
 
 	// bootID overrides the kernel's boot ID in tests.
@@ -88,8 +88,9 @@ func defaultTiming() *timing {
 	}
 }
 
-// Raft timeouts. A standalone node has no peers to wait for, so its first election is quick. Once it leads, it switches
-// to the usual timeouts where raft can reload them.
+// Raft timeouts. A standalone node has no peers to wait for, so it starts with soloTimeout and soloLease to elect
+// itself quickly. Once it leads, [raftNode.tune] restores the usual heartbeat and election timeouts. The lease stays
+// short, because raft cannot reload that setting.
 const (
 	soloTimeout   = 10 * time.Millisecond
 	soloLease     = 5 * time.Millisecond

@@ -55,7 +55,8 @@ type place struct {
 	address string
 }
 
-// samePlace reports whether switching from a to b needs no restart.
+// samePlace reports whether a and b have the same addresses and cluster name, so that switching between them does not
+// require restarting raft.
 func samePlace(a, b *Cluster) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -63,7 +64,8 @@ func samePlace(a, b *Cluster) bool {
 	return a.Listen == b.Listen && a.Advertise == b.Advertise && a.Name == b.Name
 }
 
-// open opens the cluster port for c. It reuses the previous port if the listen address and cluster name are unchanged.
+// open opens the cluster port for c. old and was are the previous configuration and its place. If the listen address
+// and cluster name are unchanged, open reuses was.port.
 func (s *store) open(c *Cluster, old *Cluster, was place) (p place, err error) {
 	if c == nil {
 		return place{}, nil
@@ -183,7 +185,8 @@ func (s *store) stopMember() error {
 	return m.end()
 }
 
-// start brings the state up to the newest snapshot and starts raft on p.
+// start starts raft on p. It first completes any interrupted dropCluster, and restores the newest snapshot if the state
+// is behind it.
 func (s *store) start(c *Cluster, p place) error {
 	if s.pledge.Promises().Dropping {
 		err := s.emptyState()

@@ -31,9 +31,9 @@ func (c confirmed) with(nonce string, applied uint64) confirmed {
 	return c
 }
 
-// before returns the highest applied index of the server's other processes. The process with the given nonce is
-// ignored, because its index can advance while its status report is in flight. The log in that report would then look
-// stale.
+// before returns the highest applied index reported by any process other than the one identified by nonce. That process
+// may have applied more entries since it sent the status report that is being checked. Counting those entries would
+// make its own log look stale.
 func (c confirmed) before(nonce string) (last uint64) {
 	for other, index := range c {
 		if other != nonce {

@@ -146,7 +146,8 @@ func (t *contacts) problems() map[string]string {
 	return found
 }
 
-// whereabouts is a server's last known address and applied index. Age is in milliseconds.
+// whereabouts is a server's last known address and applied index. Age is the time since the address was observed, in
+// milliseconds.
 type whereabouts struct {
 	Address string `json:"address"`
 	Age     int64  `json:"age"`

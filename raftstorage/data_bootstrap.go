@@ -69,8 +69,8 @@ func (d *data) checkClusterID() error {
 	return d.keepClusterID()
 }
 
-// followClusterID updates the cluster-id file when the ID is first set or changes. The write blocks raft, but in most
-// clusters it happens only once.
+// followClusterID updates the cluster-id file when the state's cluster ID is first set or changes. Raft applies no
+// entries during the write. That is acceptable because most clusters set their ID only once.
 func (d *data) followClusterID() {
 	id := d.db.ClusterID()
 	if kept := d.keptID.Load(); id == "" || kept == nil || *kept == id {

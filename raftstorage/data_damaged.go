@@ -95,8 +95,8 @@ func isEnvironmentError(err error) bool {
 		errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 
-// othersKnown reports whether the stored state lists other members. If the state is unreadable it returns true, relying
-// on the join list.
+// othersKnown reports whether the stored state lists other members. If the state is unreadable, othersKnown assumes
+// that there are some, because it is called only on nodes that have a join list.
 func othersKnown(cfg Config) bool {
 	names, err := state.StoredNames(cfg.Dir, state.Member)
 	if err != nil {

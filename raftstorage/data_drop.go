@@ -46,7 +46,8 @@ func (d *data) emptyState() (err error) {
 	return errors.Join(empty.Close(), d.db.Restore(&nothing))
 }
 
-// finishDrop empties the log. Raft must be stopped.
+// finishDrop completes dropCluster once the state is empty. It deletes the log, snapshots and cluster-id file, and
+// resets raft's term. Raft must be stopped.
 func (d *data) finishDrop() error {
 	first, last, err := d.logEnds()
 	if err != nil {

@@ -142,8 +142,9 @@ func (d *data) logLost() error {
 	return disk.Damaged(fmt.Errorf("the log in %s is empty, but there is a state or a snapshot: restore %s from a backup", d.cfg.Dir, disk.LogFile))
 }
 
-// begin bootstraps a one-node cluster in a new directory, or writes the joining marker. Either happens before the state
-// is created.
+// begin prepares a new directory: it either bootstraps a one-node cluster or writes the joining marker. It must run
+// before the state is created, because isFresh treats a state with neither a log nor the marker as damage. If the
+// directory is not new, begin only removes the marker.
 func (d *data) begin(c *Cluster, fresh bool) error {
 	path := d.cfg.path(joiningFile)
 	switch {

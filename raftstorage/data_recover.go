@@ -13,7 +13,7 @@ import (
 
 // appendRecovery makes this server the only member of a new cluster. Raft must be stopped. It first saves the new
 // cluster ID, which shuts out the members of the old cluster, and then appends the new raft configuration. If it is
-// interrupted between these steps, the next start discards the ID; see [store.checkRecovering].
+// interrupted between these steps, the next start discards the ID; see [data.checkRecovering].
 func (d *data) appendRecovery(id, address string) error {
 	err := d.pledge.Change(func(v *form.Promises) error { *v = form.Promises{Number: v.Number, Recovering: id}; return nil })
 	if err != nil {

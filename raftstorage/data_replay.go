@@ -22,13 +22,13 @@ func (m *raftNode) recordCommit(index uint64) error {
 	if recorded, _ := m.s.commit.Get(); index <= recorded {
 		return nil
 	}
-	// Raft can call this during startup, before m.raft is set. The field is safe to read once the store has published
-	// m.
+	// Raft can apply entries before startMember has set m.raft. Read that field only once m is stored in m.s.raftNode,
+	// which happens afterward.
 	if m.s.raftNode.Load() == m {
 		if m.s.soleVoter(raft.Configuration{Servers: m.servers()}) {
 			return nil
 		}
-		index = max(index, m.raft.CommitIndex()) // lets one fsync cover all queued batches
+		index = max(index, m.raft.CommitIndex()) // also covers the queued batches, which then need no fsync
 	}
 	return m.s.commit.Advance(index)
 }

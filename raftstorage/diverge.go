@@ -30,8 +30,9 @@ func short(hash string) string { return hash[:min(len(hash), 12)] }
 // copyPause is the minimum time between attempts to copy the leader's state, which can be large.
 const copyPause = 30 * time.Second
 
-// compared handles the result of a state comparison with the leader. Divergence is a bug, and is repaired by copying
-// the leader's state. It is not safe for concurrent use.
+// compared handles the result of a state comparison with the leader. diverged describes the mismatch, or is "" if the
+// states match. A mismatch indicates a bug, and is repaired by copying the leader's state. Calls to compared must not
+// overlap.
 func (s *store) compared(ctx context.Context, diverged string) {
 	if diverged == "" || s.db.Halted() != nil {
 		s.diverged.Store(nil)
@@ -73,8 +74,8 @@ type stream func(w io.Writer) error
 // WriteTo implements [io.WriterTo]. The count is unused and always 0.
 func (f stream) WriteTo(w io.Writer) (int64, error) { return 0, f(w) }
 
-// resync replaces the state with the leader's. Applying is paused meanwhile, so the copy is at least as new as the
-// state that it replaces.
+// resync replaces the local state with a copy of the leader's. This node applies no log entries meanwhile, so the local
+// state cannot advance past the copy.
 func (s *store) resync(ctx context.Context) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()

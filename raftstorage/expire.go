@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// expireEvery is how often the leader looks for expired resources. Reads skip them and every write removes some, so
-// this matters only in an idle cluster.
+// expireEvery is how often the leader deletes expired resources. Only an idle cluster needs this sweep, because every
+// write also deletes some. Reads skip expired resources in any case.
 const expireEvery = 10 * time.Second
 
 // expire removes expired resources while this node leads.

@@ -72,8 +72,8 @@ func entryOf(l *raft.Log) state.Entry {
 	return state.Entry{Index: l.Index, Term: l.Term, Data: l.Data, NoOp: l.Type != raft.LogCommand}
 }
 
-// Snapshot implements raft.FSM. It fails while storage is failing: raft would recreate a deleted data directory, and
-// the next start would find a snapshot without a log.
+// Snapshot implements raft.FSM. It returns an error during a storage failure, because the data directory may have been
+// deleted. Writing a snapshot would recreate the directory, and the next start would find a snapshot without a log.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.m.ctx.Err() != nil {
 		// Entries are not applied during shutdown, but raft would still count them as part of the snapshot.
@@ -113,8 +113,8 @@ type fsmSnapshot struct {
 	snap *state.Snapshot
 }
 
-// Persist implements raft.FSMSnapshot. The state is synced before the snapshot is complete,
-// because raft then deletes the log that it could be rebuilt from.
+// Persist implements raft.FSMSnapshot. It syncs the state to disk before closing sink. Once sink is closed, raft
+// deletes old log entries, so unsynced changes could no longer be replayed from the log.
 func (p *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	err := p.snap.Write(&stoppable{sink, p.m.ctx.Done()})
 	if err == nil {

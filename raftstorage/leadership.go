@@ -24,7 +24,7 @@ func (l leader) known() bool { return l.self || l.id != "" }
 type leadership struct {
 	mu      sync.Mutex
 	now     leader
-	changed chan struct{} // closed and replaced at every change; nil without waiters
+	changed chan struct{} // created by get; closed and set to nil when the leader changes
 	ended   bool
 }
 
@@ -107,7 +107,8 @@ func (l *leadership) whileLeading(ctx context.Context, of leader) (context.Conte
 	return ctx, func() { cancel(nil) }
 }
 
-// other waits for a leader other than the given one. It gives up after the timeout, or when ctx is done.
+// other pauses between retries. It returns as soon as the current leader differs from the given one, the timeout
+// passes, or ctx is done.
 func (l *leadership) other(ctx context.Context, than leader, timeout time.Duration) {
 	now, changed := l.get()
 	if now != than {

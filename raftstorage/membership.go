@@ -31,8 +31,8 @@ type memberTiming struct {
 	silent    time.Duration // delay before an unresponsive server is logged
 	change    time.Duration // timeout of a raft configuration change
 	autopilot time.Duration // interval between checks for dead servers
-	// alone is the grace period after startup before unresponsive peers count as down. Their names may not resolve at
-	// first.
+	// alone is how long after startup [Node.Rejoined] waits for any peer to respond before it assumes that all are
+	// down. The peers' DNS names may not resolve at first.
 	alone     time.Duration
 	deadVoter time.Duration // delay before an unresponsive voter is removed
 	deadEdge  time.Duration // delay before an unresponsive non-voter is removed

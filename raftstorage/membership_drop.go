@@ -55,7 +55,7 @@ func (ms *membership) mayDrop(g nodeInfo) error {
 }
 
 // dropOwn discards this server's unused one-node cluster so that it can join g's. If it is interrupted, the next start
-// resumes it; see [store.finishDrop].
+// resumes it; see [data.resumeDrop].
 func (ms *membership) dropOwn(g nodeInfo) error {
 	if len(ms.servers()) == 0 {
 		return nil // already dropped

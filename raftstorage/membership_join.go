@@ -181,7 +181,8 @@ func (ms *membership) requestJoin(ctx context.Context, g nodeInfo) error {
 		}
 	}
 	if c.Expect > 0 {
-		// From here on this server forms no other cluster, even after a restart.
+		// Persist the intent to join before sending the request, so that this server cannot help bootstrap another
+		// cluster, even after a restart.
 		if err := ms.pledge.Join(g.Cluster); err != nil {
 			return err
 		}

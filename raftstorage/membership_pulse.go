@@ -26,7 +26,8 @@ type echo struct {
 	nodeInfo
 	// Known holds the responder's last known addresses of other servers.
 	Known map[string]whereabouts `json:"known,omitempty"`
-	// Decided is true if the following fields are authoritative.
+	// Decided is true if the responder could determine the caller's membership, which usually only the leader can.
+	// Otherwise the caller ignores the fields below.
 	Decided bool `json:"decided,omitempty"`
 	// Gone is true if the caller is not a member.
 	Gone bool `json:"gone,omitempty"`
@@ -122,7 +123,8 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	now := time.Now()
 	for id, w := range a.Known {
 		ms.contacts.located(id, w.Address, now.Add(-time.Duration(w.Age)*time.Millisecond))
-		// Remember the applied index in case this server becomes the next leader.
+		// Remember each server's applied index. If this node becomes leader, it needs the index to detect a server that
+		// restarts on a stale data directory; see [confirmed].
 		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(w.Nonce, w.Applied) })
 	}
 	ms.contacts.said(a.nodeInfo)
@@ -143,8 +145,8 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	case a.Gone && !wasRemoved:
 		ms.log().Warn("this server was removed from its cluster; serving its last known state", zap.String("cluster", a.Cluster))
 	case first:
-		// Send another pulse to confirm the result. A leader that runs DGate's first release sometimes sets ReplacedBy
-		// wrongly.
+		// This is the first response to say that this process was superseded. Confirm that with another pulse before
+		// stopping raft, because a leader that runs DGate's first release sometimes sets ReplacedBy wrongly.
 		wake(ms.joinNow)
 	case a.ReplacedBy != "":
 		ms.supersede(a.ReplacedBy)

@@ -131,9 +131,9 @@ func (ms *membership) waiting() string {
 	return why + "; the leader says: " + ms.told
 }
 
-// ignoresReport reports whether a follower should ignore the status report g because it comes from an unrecorded
-// process. Only the leader decides whether a new process may take over a member's ID. While there is no leader, no
-// report is ignored.
+// ignoresReport reports whether a follower should ignore the status report g because its nonce differs from the one in
+// the sender's member record. The sender is then a different process, and only the leader decides whether it may take
+// over the member's ID. While there is no leader, no report is ignored.
 func (ms *membership) ignoresReport(record memberRecord, g nodeInfo) bool {
 	l, _ := ms.leading.get()
 	return l.known() && record.Nonce != "" && record.Nonce != g.Nonce

@@ -129,7 +129,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		outcome, err := s.tryWith(ctx, l, cmd, data)
 		switch {
 		case err == nil && errors.Is(outcome.Err, state.ErrChunksMissing):
-			// Other large commands evicted chunks of this one.
+			// The state evicted this command's buffered chunks to make room for other large commands. Send it again.
 			err = outcome.Err
 		case err == nil && doubt == nil && errors.Is(outcome.Err, state.ErrForgotten):
 			// The command was rejected as too old to deduplicate, because this node is far behind. All earlier attempts
@@ -151,8 +151,8 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		if ctx.Err() != nil || s.stopped() {
 			return giveUp(err)
 		}
-		// Pause under ctx rather than the shorter leader timeout. Retries after an unknown outcome continue past that
-		// timeout.
+		// Back off using ctx, not waiting: after an unknown outcome, retries can outlast waiting, and an expired
+		// context would skip the pause.
 		s.leading.other(ctx, l, pause)
 		if doubt == nil && waiting.Err() != nil {
 			return giveUp(err)
@@ -229,7 +229,8 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	if err := s.writable(); err != nil {
 		return nil, err
 	}
-	// The sender may have applied a raised feature level before this node has.
+	// Wait for the command's feature level instead of rejecting it at once. The sender may already have applied the
+	// entry that raises the level, while this leader has not.
 	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
 		return nil, err
 	}

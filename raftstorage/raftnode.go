@@ -119,8 +119,8 @@ func (m *raftNode) duties() []func(ctx context.Context) {
 // loop runs f until m is stopped; f must return when its context is done.
 func (m *raftNode) loop(f func(ctx context.Context)) { m.wg.Go(func() { f(m.ctx) }) }
 
-// settings returns the raft configuration. A sole voter gets shorter timeouts, and a standalone node shorter still,
-// because it has no peers.
+// settings returns raft's options. A sole voter needs no other votes, so it starts with half the usual election
+// timeout, or with soloTimeout if it is standalone.
 func (m *raftNode) settings(c *Cluster, servers raft.Configuration) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = m.s.id()
@@ -247,8 +247,8 @@ type loopback struct {
 	starting func()
 }
 
-// SetHeartbeatHandler implements raft.Transport. Raft calls it just before it starts its goroutines, which panic on
-// storage errors, so retrying must begin here.
+// SetHeartbeatHandler implements raft.Transport. Raft calls this method just before starting its goroutines, which
+// panic on storage errors. So this is where t.starting enables the retries of [disk.RetryingStore].
 func (t *loopback) SetHeartbeatHandler(handler func(raft.RPC)) {
 	t.InmemTransport.SetHeartbeatHandler(handler)
 	t.starting()

@@ -8,7 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// finish waits for raft to resolve pending futures. It gives up after finishTime, in case the disk hangs.
+// finish stops new proposals and barriers from reaching raft, and waits for the pending ones to complete. It gives up
+// if storage is failing, or after finishTime in case the disk hangs.
 func (m *raftNode) finish() {
 	if m.ending.Swap(true) {
 		return // already stopped; raft resolves nothing more

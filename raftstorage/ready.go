@@ -34,7 +34,8 @@ func (s *store) ready(ctx context.Context) error {
 			return err
 		}
 	case s.db.ClusterID() == "":
-		// There is nothing to serve yet, but Open still succeeds.
+		// This node has yet to join a cluster. Wait briefly for that, but let Open succeed either way, even though
+		// there may be nothing to serve yet.
 		switch err := s.waitForCluster(ctx, s.cfg.timing.joined); {
 		case err == nil:
 		case s.db.ClusterID() != "":
@@ -87,7 +88,7 @@ func (s *store) caughtUp(ctx context.Context) error {
 	return nil
 }
 
-// settled waits until this node has applied what was committed before it was opened.
+// settled waits until this node has applied every entry that was committed before the store was opened.
 func (s *store) settled(ctx context.Context) error {
 	m := s.raftNode.Load()
 	if m.networked {

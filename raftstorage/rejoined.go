@@ -42,9 +42,9 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	return nil
 }
 
-// awaitsPromotion reports whether this server is a non-voter that the cluster still needs as a voter. It relies on the
-// leader's report. During a scale-up, this node may be configured for more voters than the leader is, and would wait
-// for a promotion that never comes.
+// awaitsPromotion reports whether this server is a non-voter that the cluster still needs as a voter. The leader's
+// report (ms.told) decides that, not the local Cluster.Expect. During a scale-up, the local value can exceed the
+// leader's, so relying on it would mean waiting for a promotion that never comes.
 func (ms *membership) awaitsPromotion() bool {
 	voters := votersOf(ms.servers())
 	_, votes := findServer(voters, string(ms.id()))

@@ -233,7 +233,8 @@ func (r *restorer) clearParts(ctx context.Context) error {
 
 // tidyParts deletes the parts of abandoned restores unless a restore is running.
 func (r *restorer) tidyParts(ctx context.Context) error {
-	// List the parts in the same view as the lock, so that the parts of a later restore are never deleted.
+	// Check the lock and list the parts in one read transaction. Otherwise, a restore could start between the two
+	// reads, and its parts would be deleted.
 	var old []state.Op
 	err := r.db.View(func(reader *state.Reader) error {
 		_, locked, err := reader.Get(lock.Key(restoreLock))

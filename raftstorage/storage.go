@@ -32,8 +32,8 @@ func (s *store) retryingStore() *disk.RetryingStore {
 	return s.retrying
 }
 
-// checkPlace checks that raft.db is still at its path. If the directory is removed, writes to the open files still
-// succeed but the data is lost.
+// checkPlace records a storage failure in g while raft.db is missing from its path or has been replaced. Writes cannot
+// detect that: they still succeed on the open file, but the data is lost when the file is closed.
 func (s *store) checkPlace(g *disk.RetryingStore) {
 	if s.files == nil {
 		return

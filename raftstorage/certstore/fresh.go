@@ -31,7 +31,8 @@ func (f *freshness) now() int64 {
 	return int64(time.Since(f.start))
 }
 
-// wrote records a local write, which suggests that other nodes may be writing too.
+// wrote records the time of a local write. Other nodes may be writing too, so check runs a barrier for every key until
+// the interval [recent] has passed.
 func (f *freshness) wrote() { f.written.Store(f.now()) }
 
 // check waits for a barrier if name is an ACME challenge or this node has written recently. It returns true if a

@@ -71,7 +71,7 @@ func (s *Storage) Unlock(ctx context.Context, name string) error {
 	return err
 }
 
-// nextUnlockTimeout returns the timeout for the next unlock.
+// nextUnlockTimeout returns unlockTimeout, or a much shorter timeout if an unlock has failed recently.
 func (h *held) nextUnlockTimeout() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -46,8 +46,9 @@ func isKey(name string) bool {
 	return base == "root.key" || base == "intermediate.key"
 }
 
-// begin is called when Load does not find name. For a CA file it waits for the CA's lock and reports whether another
-// node has created the file. If a certificate is still missing, it keeps the lock while this node creates the CA.
+// begin is called when Load does not find name. If name is a CA certificate or key, begin acquires the CA's lock and
+// looks again; made is true if another node has created the file meanwhile. If name is a certificate and is still
+// missing, Caddy will now create the CA, so begin returns with the lock held. See [authorities.stored] for the release.
 func (s *Storage) begin(ctx context.Context, name string) (made bool, err error) {
 	dir, ok := authorityOf(name)
 	if !ok || !isCACertificate(name) && !isKey(name) || s.authorities.has(dir) {

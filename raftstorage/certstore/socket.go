@@ -36,7 +36,8 @@ func atSocket(dir string, fn func(path string) error) error {
 	return errors.Join(fn(short), opened.Close())
 }
 
-// listen creates the socket. An existing one is stale, because the caller has the store open exclusively.
+// listen creates the socket in dir, replacing any existing socket file. No other process can be listening on that file,
+// because the caller has the store open exclusively.
 func listen(dir string) (l net.Listener, err error) {
 	err = atSocket(dir, func(path string) error {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {

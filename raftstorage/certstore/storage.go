@@ -75,8 +75,8 @@ func New(node Node, keys Keys) *Storage {
 // String names the storage in logs.
 func (s *Storage) String() string { return "dgate" }
 
-// Store implements [certmagic.Storage]. The error has the code no_leader if there is no leader for 5 s, or a minute for
-// certificates. If encryption fails, it is the keyring's error.
+// Store implements [certmagic.Storage]. It waits up to 5 s for a leader, or a minute when storing a certificate, and
+// then fails with the code no_leader. If encryption fails, Store returns the keyring's error.
 func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	name, err := clean(key)
 	if err != nil {
@@ -131,8 +131,8 @@ var (
 	errNotDirectory = errors.New("a parent of the key is not a directory")
 )
 
-// Load implements [certmagic.Storage]. Before it reports a CA as missing, it makes sure that no other node is creating
-// it; without a leader that takes up to a minute.
+// Load implements [certmagic.Storage]. Before reporting a CA file as missing, Load acquires the CA's lock, in case
+// another node is creating that CA. If there is no leader, Load waits up to a minute for the lock and then fails.
 func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 	value, err := s.Read(ctx, key)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -204,7 +204,7 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 		}
 		s.fresh.wrote()
 		if _, err = s.node.Propose(ctx, ops...); resource.CodeOf(err) == resource.PreconditionFailed {
-			// Another caller deleted one of the values first.
+			// Another caller deleted one of the values first. Catch up, so that the next batch leaves that value out.
 			err = s.node.Barrier(ctx)
 		}
 		if err != nil {

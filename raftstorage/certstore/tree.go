@@ -29,7 +29,7 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 	return s.below(name)
 }
 
-// below reports whether name is a directory.
+// below reports whether any value is stored below name, which makes name a directory.
 func (s *Storage) below(name string) (found bool) {
 	_ = s.view(func(r *state.Reader) error { // the next operation reports any error
 		for _, err := range r.Page(context.Background(), state.File, "", prefix(name), 0) {

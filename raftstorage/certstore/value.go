@@ -19,7 +19,8 @@ const field = "value"
 // errFormat reports a value that is corrupt or was written by a newer version.
 var errFormat = errors.New("the stored value is of an unknown format")
 
-// encode returns the stored form of a value. Certmagic's test values are encrypted too, to test the keyring.
+// encode returns the stored form of a value. Certmagic's storage test values are encrypted too, so that its test fails
+// if the keyring does not work.
 func (s *Storage) encode(ctx context.Context, name string, value []byte) ([]byte, error) {
 	if isPublic(name) {
 		return append([]byte{plain}, value...), nil

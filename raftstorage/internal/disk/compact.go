@@ -18,7 +18,7 @@ const (
 	compactTx   = 4 << 20   // bytes per transaction while copying
 )
 
-// worthCompacting reports whether a file is worth compacting.
+// worthCompacting reports whether the file is larger than size bytes and more than half unused.
 func worthCompacting(r boltfile.Report, size int64) bool { return r.Size > size && r.Used < r.Size/2 }
 
 // compactLog rewrites raft.db and returns the old database, still open. Its file lock keeps other processes out, so the

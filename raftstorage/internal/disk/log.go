@@ -48,8 +48,8 @@ func (f *Log) Moved() (moved bool, err error) {
 	return err != nil || !os.SameFile(info, f.info), err
 }
 
-// LogOptions returns the bbolt options for raft.db. The free list is not written to disk: after old entries are
-// deleted, it would make each append write megabytes instead of kilobytes.
+// LogOptions returns the bbolt options for raft.db. They keep bbolt's free list in memory only. Deleting old entries
+// makes that list large, so persisting it would make each append write megabytes instead of kilobytes.
 func LogOptions(readOnly bool) *bolt.Options {
 	return &bolt.Options{
 		Timeout:        time.Second,
@@ -119,8 +119,8 @@ func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
 // isTimeout reports whether err means that another process holds the database lock.
 func isTimeout(err error) bool { return err != nil && strings.Contains(err.Error(), "timeout") }
 
-// checkLog verifies raft.db before bbolt trusts it. It holds the shared lock meanwhile, so that writes by another
-// process are not mistaken for damage.
+// checkLog checks raft.db for corruption before the file is opened for writing. It holds a shared file lock during the
+// check, so that writes by another process are not mistaken for damage.
 func checkLog(d Dir) (report boltfile.Report, err error) {
 	path := d.path(LogFile)
 	info, err := os.Stat(path)
@@ -162,7 +162,8 @@ func (f *Log) Close() error {
 	return errors.Join(removed, f.BoltStore.Close())
 }
 
-// writeLock writes the PID file, for the error message of a second process. A full disk is not an error.
+// writeLock writes the PID file, so that a process that finds the directory locked can name the holder in its error. A
+// full disk is not an error.
 func writeLock(d Dir) error {
 	text := fmt.Sprintf("%d %s\n", os.Getpid(), time.Now().UTC().Format(time.RFC3339))
 	err := atomicfile.Write(d.path(LockFile), []byte(text), false)

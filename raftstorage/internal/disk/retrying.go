@@ -53,7 +53,8 @@ type failure struct {
 	since time.Time
 }
 
-// Start enables retries. Until then, while raft is not running yet, errors are returned.
+// Start enables retries, and is called just before raft starts its goroutines. Before Start, a failed log or stable
+// store operation returns its error immediately.
 func (s *RetryingStore) Start() { s.running.Store(true) }
 
 // Failed returns the current failures, or nil.
@@ -173,8 +174,9 @@ func Safely(op func() error) (err error) {
 	return op()
 }
 
-// call runs op for raft. If the store is closed while op is still failing, it exits the calling goroutine. The
-// goroutine belongs to raft, which is shutting down and would panic on an error.
+// call runs op for raft and, after Start, retries until op succeeds. If s.Stop is closed first, call ends the calling
+// goroutine with runtime.Goexit. That goroutine belongs to raft, which is shutting down and would panic if call
+// returned the error.
 func (s *RetryingStore) call(what string, op func() error) error {
 	if !s.running.Load() {
 		return Safely(op)

@@ -95,8 +95,8 @@ func makePrivate(dir string) error {
 	return nil
 }
 
-// Header reads a snapshot's header. Its index can be lower than that in raft's metadata, which counts entries that the
-// state never sees.
+// Header reads a snapshot's header. The header's index can be lower than raft.SnapshotMeta.Index, which also counts
+// raft's internal entries. Those are never applied to the state.
 func (s *Snapshots) Header(id string) (state.SnapshotHeader, error) {
 	_, r, err := s.Open(id)
 	if err != nil {

@@ -56,8 +56,8 @@ const (
 	fateFormed = "formed"
 )
 
-// Round runs one step of the protocol. It returns what it is waiting for, or "" once a cluster exists. It is not safe
-// for concurrent use.
+// Round runs one step of the bootstrap protocol. It returns the reason why this server must keep waiting, or "" if
+// there is a cluster to join or the bootstrap has begun. Round is not safe for concurrent use.
 func (f *Bootstrapper) Round(ctx context.Context, seen Sight) (string, error) {
 	held := f.pledge.Promises().Promised
 	self, _ := f.host.Self()

@@ -106,8 +106,8 @@ func (p *Pledge) Promises() Promises {
 	return p.promises
 }
 
-// Bound returns the ID of the cluster that this server is in or has promised to join, or "". The caller passes the
-// cluster ID from the server's state. The new ID of a pending recovery takes precedence over it.
+// Bound returns the ID of the cluster that this server is in or has promised to join, or "". id is the cluster ID in
+// the server's state. While a recovery is pending, Bound returns the recovery's new ID instead of id.
 func (p *Pledge) Bound(id string) string {
 	v := p.Promises()
 	return cmp.Or(v.Recovering, id, v.Cluster())
@@ -176,7 +176,8 @@ func (p *Pledge) Begin(cluster string, fn func() error) error {
 	return fn()
 }
 
-// release drops the promise to a withdrawn proposal.
+// release drops this server's promise to join cluster, whose proposal is being withdrawn. It fails if this server has
+// already begun to bootstrap that cluster.
 func (p *Pledge) release(cluster string) error {
 	if held := p.Promises().Promised; held == nil || held.Cluster != cluster {
 		return nil

@@ -14,7 +14,8 @@ func mayBeApplied(err error) bool {
 	return code == resource.OutcomeUnknown || code == resource.IndexTimeout
 }
 
-// settle releases locks that were acquired by attempts with an unknown outcome.
+// settle releases locks that s still holds in the store although no caller is using them. Such locks are left by a
+// failed Unlock, or by an Acquire that was canceled or had an unknown outcome.
 func (l *Manager) settle(ctx context.Context, s *session) {
 	for attempt, d := range s.doubts() {
 		rec, found, err := l.look(d.name)

@@ -7,7 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// retire takes an idle session out of use.
+// retire reports whether s has been unused for Timing.Idle and has no locks left to release. If so, it detaches s from
+// the Manager, and the next Acquire opens a new session.
 func (l *Manager) retire(s *session) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

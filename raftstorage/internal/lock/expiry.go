@@ -27,8 +27,9 @@ func (l *Manager) Watch(stop <-chan struct{}) {
 	}
 }
 
-// expire ends sessions whose records have not changed for the TTL, by this node's clock. If this node's state is stale,
-// the version conditions fail and nothing changes. Failures are retried at the next tick.
+// expire deletes the sessions whose records have not changed for the TTL, by this node's clock. Every node tracks the
+// records, but only the leader deletes them. Each deletion requires the version that this node saw, so a session that
+// was renewed meanwhile survives. Failures are retried at the next tick.
 func (l *Manager) expire(now time.Time) {
 	calls, stored := l.group.Calls(), map[string]sighting{}
 	ops, err := l.endSessionOps(func(rec state.Record, data sessionData) bool {

@@ -59,7 +59,7 @@ func (l *Manager) LastRun(job string) (slot, server string, err error) {
 	return last.Slot, last.Server, err
 }
 
-// lastRun reads a job's record and returns a condition that it has not changed since.
+// lastRun reads a job's record. A write that uses cond succeeds only if the record has not changed since this read.
 func (l *Manager) lastRun(key resource.Key) (last lastRun, cond state.Condition, err error) {
 	rec, found, err := l.group.Database().Get(key)
 	if found {

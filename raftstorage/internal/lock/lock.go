@@ -88,7 +88,8 @@ func (k *Lock) leave() {
 // holder is the stored record of a lock.
 type holder struct {
 	Session string `json:"session"`
-	// Attempt identifies the Acquire call, so that a node can resolve an unknown outcome later.
+	// Attempt is a random ID of the write that took the lock. If that write's outcome is unknown, the node compares
+	// this ID later to learn whether the write succeeded.
 	Attempt string `json:"attempt"`
 }
 
@@ -99,7 +100,7 @@ func holderOf(rec state.Record) (h holder) {
 
 func Key(name string) resource.Key { return resource.Key{Kind: state.Lock, Name: name} }
 
-// Acquire acquires the named lock. If it is held and wait is false, it returns nil.
+// Acquire acquires the named lock. If another caller holds the lock and wait is false, Acquire returns nil, nil.
 func (l *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, error) {
 	if name == "" || len(name) > maxLockName || strings.IndexByte(name, 0) >= 0 {
 		return nil, resource.Errorf(resource.BadRequest, "the name of a lock must have 1 to %d bytes and no zero byte", maxLockName)
@@ -177,7 +178,8 @@ func (l *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 	}
 }
 
-// claim makes one attempt to acquire the lock. held is true if the lock already has a holder.
+// claim makes one attempt to acquire the lock. held is true if the lock already has a holder. If all three results are
+// zero, the caller should catch up with the leader and try again.
 func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, held bool, err error) {
 	rec, found, err := l.look(name)
 	if err != nil {

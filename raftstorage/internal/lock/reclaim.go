@@ -7,8 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Reclaim releases the locks of this node's earlier runs right away, as others may be waiting for them. Call it before
-// this node takes any lock.
+// Reclaim releases, in the background, the locks that this node held before it restarted, so that other nodes need not
+// wait for them to expire. Call Reclaim before this node takes any lock.
 func (l *Manager) Reclaim() {
 	earlier := map[string]bool{}
 	server := l.server()

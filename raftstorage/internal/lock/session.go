@@ -70,7 +70,8 @@ type Manager struct {
 	seen map[string]sighting // sessions of all nodes; used only by Watch
 }
 
-// New returns a Manager. The server function returns this node's ID. After Close, operations fail with the given error.
+// New returns a Manager. The server function returns this node's ID. gone is the error that operations return after
+// Close.
 func New(group Group, server func() string, timing Timing, gone error) *Manager {
 	l := &Manager{group: group, server: server, timing: timing, gone: gone, queues: map[string][]*ticket{}, seen: map[string]sighting{}}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())

@@ -16,8 +16,8 @@ const (
 	minAppendBytes = 256 << 10
 )
 
-// sizeLimits tracks the request size limit per server. On a slow link a full-size request would time out on every
-// retry.
+// sizeLimits tracks the request size limit per server. The limit shrinks on a slow link, where a request of
+// maxAppendBytes would time out on every retry.
 type sizeLimits struct {
 	mu    sync.Mutex
 	bytes map[raft.ServerID]int // servers that are not listed have the limit maxAppendBytes
@@ -56,7 +56,8 @@ func (r *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
 	}
 }
 
-// isTimeout reports whether err is a connection timeout. Raft's encoder preserves only the error text.
+// isTimeout reports whether err is a connection timeout. It also compares the message, because raft's encoder copies an
+// error's text without wrapping the error.
 func isTimeout(err error) bool {
 	return err != nil && (errors.Is(err, os.ErrDeadlineExceeded) || strings.Contains(err.Error(), os.ErrDeadlineExceeded.Error()))
 }

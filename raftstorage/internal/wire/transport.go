@@ -193,7 +193,7 @@ func (t *Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args
 	return t.NetworkTransport.TimeoutNow(id, target, args, resp)
 }
 
-// errSending rejects a snapshot beyond maxSending. Raft retries later.
+// errSending is returned when maxSending snapshots are already being sent. Raft retries later.
 var errSending = errors.New("too many concurrent snapshot transfers")
 
 // InstallSnapshot implements raft.Transport.
