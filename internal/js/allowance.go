@@ -14,8 +14,8 @@ const (
 	bytesPerCPU = 16 << 10
 	// heapPerByte is the increase in a call's heap limit for each byte of a large body.
 	heapPerByte = 64
-	// spareHeapPerByte is used instead of heapPerByte while the process has memory to spare. A script needs this much
-	// to copy a parsed body that consists of tiny objects.
+	// spareHeapPerByte is used instead of heapPerByte while the process has memory to spare. The value is large enough
+	// for a script to copy a parsed body that consists of tiny objects.
 	spareHeapPerByte = 384
 	// chunksPerCPU scales the CPU limit with the length of a stream. A call gets one extra Limits.CPU for every
 	// chunksPerCPU chunks, up to maxChunks chunks.

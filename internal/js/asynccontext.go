@@ -96,7 +96,9 @@ func (t *asyncTracker) Grab() any {
 		}
 		value = c.current
 	}
-	if t.foreign && t.loop.timers.resumed { // work started by an earlier call's timer does not belong to this call
+	// A timer of an earlier call is registering this reaction. Return a token that matches no call, so that the
+	// reaction does not run as part of the current call.
+	if t.foreign && t.loop.timers.resumed {
 		return &callToken{}
 	}
 	if t.token == nil || t.token.call != t.call || t.token.context != value {
@@ -105,7 +107,8 @@ func (t *asyncTracker) Grab() any {
 	return t.token
 }
 
-// Resumed is called before a reaction runs.
+// Resumed is called before a reaction runs. It sets t.foreign if an earlier call registered the reaction. Otherwise it
+// restores the async context value that the token recorded.
 func (t *asyncTracker) Resumed(token any) {
 	from, ok := token.(*callToken)
 	if t.foreign = ok && from.call != t.call; ok && !t.foreign {

@@ -59,7 +59,9 @@ func (vm *VM) numeric(v goja.Value) goja.Value {
 // shift returns the right operand of a shift operator, after checking that it cannot produce an oversized BigInt.
 func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
-	if isObject(v) { // defer the check, because the left operand must be converted first
+	// Converting an object can run script code, and JavaScript converts the left operand first. To keep that order,
+	// return a wrapper whose valueOf converts and checks v when the operator needs it.
+	if isObject(v) {
 		later := vm.rt.CreateObject(nil)
 		_ = later.Set("valueOf", func(goja.FunctionCall) goja.Value {
 			return vm.shift(goja.FunctionCall{Arguments: []goja.Value{vm.primitive(v)}})
@@ -115,7 +117,7 @@ func newBigInt(vm *VM) goja.Value {
 	return fn
 }
 
-// parseBigInt implements BigInt(string). It takes quadratic time.
+// parseBigInt implements BigInt(string). Parsing takes quadratic time, so the length of s is limited.
 func (vm *VM) parseBigInt(s goja.String) goja.Value {
 	if s.Length() > maxBigInt/3 {
 		vm.tooBig()

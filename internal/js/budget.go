@@ -51,7 +51,7 @@ func (e *Engine) budgetFor(lim Limits) *budget {
 	return b.(*budget)
 }
 
-// addPartial counts n more bytes as partial reservations, if they fit.
+// addPartial adds n bytes to b.partial. If the sum would exceed half of the budget, it adds nothing and returns false.
 func (b *budget) addPartial(n int64) bool {
 	if b.partial.Add(n) > b.capacity/2 {
 		b.partial.Add(-n)

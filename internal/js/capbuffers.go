@@ -98,7 +98,7 @@ func (vm *VM) capConstructor(name string, check func(*goja.ConstructorCall)) *go
 		}
 		return obj
 	}).(*goja.Object)
-	// These are ordinary objects, so the calls cannot fail.
+	// capped and its prototype property are ordinary objects, so the calls below cannot fail.
 	_ = capped.SetPrototype(original.Prototype()) // inheriting from original would expose it to scripts
 	for _, static := range original.GetOwnPropertyNames() {
 		writable, configurable := goja.FLAG_TRUE, goja.FLAG_TRUE

@@ -100,7 +100,7 @@ func nextIndex(s goja.String, i int, unicode bool) int {
 	return i + 1
 }
 
-// maxPattern is the maximum length of a pattern that is compiled from a string at run time.
+// maxPattern is the maximum length, in bytes, of a pattern that is compiled from a string at run time.
 const maxPattern = 64 << 10
 
 // checkPattern throws if a pattern is too long or too deeply nested to compile safely.

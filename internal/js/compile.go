@@ -57,8 +57,8 @@ func (p *Program) Entry() string { return p.entry }
 
 // Check validates a single module when it is stored. It checks the size, nesting, syntax and host module imports,
 // requires hooks to be functions, and runs the top level once under the limits. Imports of other modules are not
-// resolved: they become stubs that can be called, constructed and iterated. A failure after the top level has used a
-// stub is inconclusive and is ignored.
+// resolved: they become stubs that can be called, constructed and iterated. If the top level fails after using a stub,
+// Check ignores the failure, because the code might succeed with the real module.
 //
 // The error joins one *Error per problem; see Errors. The warnings describe code that is accepted but probably
 // unintended.
@@ -155,7 +155,8 @@ func contentHash(sources []Source, setting uint64) (sum [32]byte) {
 	return sum
 }
 
-// build compiles a program without running it.
+// build compiles a program without running it. If stubs is true, imports of missing modules become stubs instead of
+// errors; see [Engine.Check].
 func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 	defer func() {
 		if kind := KindOf(err); kind != 0 {

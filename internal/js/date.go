@@ -24,7 +24,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		parse := vm.Func("parse", 1, func(call goja.FunctionCall) goja.Value {
 			return vm.rt.ToValue(parseDate(vm.toString(call.Argument(0)).String(), zone))
 		})
-		// These are ordinary objects, so the calls cannot fail.
+		// host, class and proto are ordinary objects, so setting their properties cannot fail.
 		host := vm.rt.NewObject()
 		_ = host.Set("Original", original)
 		_ = host.Set("parse", parse)

@@ -69,7 +69,8 @@ func (d *dateFields) setTime(m []string) {
 	d.hour, d.minute, d.second, d.milli = dateNumber(m[0]), dateNumber(m[1]), dateNumber(m[2]), dateNumber((m[3] + "000")[:3])
 }
 
-// readOffset reads the offset that s begins with, and returns its length, or 0 if it is invalid.
+// readOffset stores the UTC offset at the start of s in d. It returns the number of bytes read, or 0 if s does not
+// start with a valid offset.
 func (d *dateFields) readOffset(s string) int {
 	m := dateOffset.FindStringSubmatch(s)
 	if m == nil || dateNumber(m[2]) > 23 || dateNumber(m[3]) > 59 {

@@ -13,8 +13,8 @@
 // or a Go panic, because goja's promises no longer settle on it.
 //
 // goja checks for interrupts only between instructions. Built-ins that could run or allocate without bound in a single
-// call are limited separately, in guards.go, cap*.go and checkpoint.go: sizes are bounded, and native functions that
-// traverse an array or consume an iterator pass a checkpoint. JSON.stringify is reimplemented.
+// call are limited separately, in guards.go, cap*.go and checkpoint.go: sizes are bounded, and native functions check
+// for an interrupt as they traverse an array or consume an iterator. JSON.stringify is reimplemented.
 //
 // Overload is not a script's fault: calls queue for VMs (pool.go, share.go) and for memory for large bodies
 // (budget.go), and fail with kind Busy if that takes too long.
@@ -41,8 +41,9 @@
 //
 // Both goja.Parse and esbuild would open the file that a sourceMappingURL comment names; neither is allowed to. goja's
 // job queue is lost when an interrupt or a stack overflow unwinds an async function. goja throws a catchable RangeError
-// when a match exceeds a limit; matchlimit.go stops the script instead. The parsers are recursive and some are
-// quadratic, hence [compiler.Precheck]. A native function costs 0.75 KiB per VM, so globals are created on first use.
+// when a regular expression match exceeds a limit; matchlimit.go stops the script instead. The parsers are recursive
+// and some take quadratic time, so [compiler.Precheck] checks a source before it is parsed. A native function costs
+// 0.75 KiB per VM, so globals are created on first use.
 //
 // # What this package does not do
 //

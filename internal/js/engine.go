@@ -76,7 +76,7 @@ type Engine struct {
 	compilerOptions compiler.Options
 
 	dog     *watchdog
-	cache   *otter.Cache[[32]byte, *Program] // the compilations in progress, by contentHash
+	cache   *otter.Cache[[32]byte, *Program] // the compilations in progress, keyed by contentHash
 	garbage collector
 
 	programs *recent[Program]
@@ -93,8 +93,8 @@ type Engine struct {
 	pools   []*Pool // pools that may have VMs
 }
 
-// maxPrograms limits the cache of compiled programs. A program that a pool uses stays in memory regardless of this
-// limit.
+// maxPrograms is the number of recently compiled programs that the cache keeps in memory even if they are unused. A
+// program that a pool uses stays cached regardless of this limit.
 const maxPrograms = 256
 
 // hookName is a hook's name and its alternatives.

@@ -39,7 +39,9 @@ func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 		if v == nil {
 			continue
 		}
-		if b.member(h) != nil && !b.touched() { // a stub for an unresolved import appears to have every member
+		// Warn that this hook takes precedence over a method of the default export. Skip the warning if the module used
+		// the stub of an unresolved import, because a stub appears to have every method.
+		if b.member(h) != nil && !b.touched() {
 			b.warn("", "%s is the hook, so the gateway does not call %s of the default export; rename %[1]s if it should", name, h.member)
 		}
 		fn, err := b.callable(name, v, this)
@@ -94,14 +96,15 @@ func (b *bundleArg) isHelper(name string) bool {
 		helper = helper && !(h.name == name && h.lenient)
 	}
 	helper = helper && b.isWorker()
-	// An object literal defines a method of the same name, which may be the real hook. That is ruled out only if the
-	// default export is a class instance.
+	// InLiteral means that a separate object literal also defines a method of this name. That literal might be the
+	// default export, and its method the real hook. So treat the member as a helper only if the default export is a
+	// class instance, which cannot be that literal.
 	if helper && found.InLiteral {
 		proto := b.defaultExport().Prototype()
 		helper = proto != nil && proto.Prototype() != nil
 	}
-	// Warn that the method is ignored, because it may have been meant to enforce access control. The exception is an
-	// errorHandler from a third-party package.
+	// Warn that the gateway will not call the method, because its author may rely on it for access control. Do not warn
+	// about an errorHandler from a third-party package, for which found.Position is empty.
 	if helper && (found.Position != "" || name != "errorHandler") {
 		b.warn(found.Position, "the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export", name)
 	}
@@ -149,7 +152,7 @@ func (b *bundleArg) isWorker() bool {
 	return slices.ContainsFunc(b.vm.engine.hooks, func(h hookName) bool { return b.member(h) != nil })
 }
 
-// member returns the member of the default export that can replace a hook, or nil.
+// member returns the default export's property that Options.Members names for the hook h, or nil.
 func (b *bundleArg) member(h hookName) goja.Value {
 	if h.member == "" {
 		return nil

@@ -29,7 +29,8 @@ func (g *growth) observe(heap heapSize, running int) {
 	g.largest = min(g.largest, g.own)
 }
 
-// forgive clears the call's charge, up to the given reading. The growth still counts as memory pressure.
+// forgive resets the call's charge to zero, so that only growth after the given heap reading is charged to it. The
+// earlier growth still counts as memory pressure in [growth.verdict].
 func (g *growth) forgive(heap heapSize) {
 	g.observe(heap, 0)
 	g.own, g.largest = 0, 0

@@ -111,7 +111,7 @@ func (vm *VM) installBuiltinLimits() error {
 		vm.hide(array, builtinLimits["Array.prototype"]),
 		vm.hide(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
 		vm.hide(failure, builtinLimits["Error.prototype"]),
-		vm.limitDepth(object, "toLocaleString", nil), // installed eagerly, because the prototype of Object.prototype is immutable
+		vm.limitDepth(object, "toLocaleString", nil), // vm.hide cannot defer this limit: the prototype of Object.prototype is immutable
 		vm.revealOwn(object),
 		vm.addLegacyAccessors(object),
 		vm.capStringIterator(str),

@@ -20,7 +20,7 @@ type heapSize struct {
 	baseline uint64 // see heapReader.baseline
 }
 
-// readHeapSize takes a reading outside of the watchdog.
+// readHeapSize measures the heap now. It uses its own heapReader, so any goroutine may call it.
 func readHeapSize() heapSize {
 	var h heapReader
 	h.read()
@@ -44,7 +44,8 @@ func (h *heapReader) read() {
 
 // baseline returns the heap size from which a call's growth is measured. This is normally the GC goal, because ordinary
 // garbage makes the heap grow up to that goal. Measuring from the current size would charge that garbage to the script.
-// If the GC is off or driven by a memory limit, the goal is meaningless, and four times the live heap is used instead.
+// The goal can be huge if the GC is off or driven by a memory limit, so it is capped at four times the live heap plus
+// 64 MiB.
 func (h *heapReader) baseline() uint64 {
 	return max(h.objects, min(h.goal, 4*h.live+64<<20))
 }

@@ -18,7 +18,8 @@ const (
 	maxBytes = 50       // bytes printed per Buffer
 )
 
-// Inspected is a [goja.DynamicObject] that is printed as its class name followed by the result of Inspect.
+// Inspected is implemented by a [goja.DynamicObject] that controls how the console prints it. The output is the
+// object's class name, followed by the value that its Inspect method returns.
 type Inspected interface{ Inspect() goja.Value }
 
 // Inspect formats a value for display, much like Node's console. Objects are shown to a depth of 4 with at most 100
@@ -78,7 +79,7 @@ func (in *inspector) value(v goja.Value, depth int) {
 	}
 }
 
-// quote quotes a nested string.
+// quote quotes s for display. It uses single quotes, or Go's double-quoted syntax if s needs escaping.
 func quote(s string) string {
 	if strings.ContainsAny(s, "'\n\r\t\\") {
 		return strconv.Quote(s)

@@ -44,7 +44,7 @@ func InstanceData(obj *goja.Object) goja.DynamicObject {
 
 func instanceOf(target *goja.Object) *instance { return target.Export().(*instance) }
 
-// reflect calls a function of Reflect.
+// reflect calls the named function of JavaScript's Reflect object.
 func (vm *VM) reflect(name string, args ...goja.Value) goja.Value {
 	return native(vm.builtin("Reflect").Get(name))(goja.FunctionCall{Arguments: args})
 }

@@ -37,7 +37,8 @@ func (vm *VM) ParseBody(data []byte) (goja.Value, error) {
 	return vm.parseData(data, lazySize, false)
 }
 
-// parseData implements ParseJSON. Arrays and objects of at least lazyFrom bytes are lazy.
+// parseData implements ParseJSON and ParseBody. Arrays and objects of at least lazyFrom bytes are parsed on demand. If
+// borrowed is true, the caller may modify data later, so the result does not refer to it.
 func (vm *VM) parseData(data []byte, lazyFrom int, borrowed bool) (v goja.Value, err error) {
 	p := jsonParser{vm: vm, keepDigits: true}
 	// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
@@ -140,8 +141,8 @@ func (p *jsonParser) value() goja.Value {
 }
 
 // member parses the value of a property. The value of __proto__ is always parsed eagerly, because a lazy value is a
-// proxy. A script that copies the properties would make that proxy a prototype, which must be avoided; see
-// checkPrototype.
+// proxy. A script that copies the properties by assignment would make that proxy the prototype of the copy, and goja
+// does not detect prototype cycles that pass through a proxy; see checkPrototype.
 func (p *jsonParser) member(key string) goja.Value {
 	if key == "__proto__" {
 		return p.ordinary()
@@ -190,7 +191,7 @@ func (p *jsonParser) literal() byte {
 	return name[0]
 }
 
-// descend parses an opening bracket.
+// descend consumes an opening bracket and enforces maxJSONDepth.
 func (p *jsonParser) descend() {
 	p.pos++
 	if p.depth++; p.depth > maxJSONDepth {
@@ -198,7 +199,8 @@ func (p *jsonParser) descend() {
 	}
 }
 
-// enter parses an opening bracket, and reports whether the array or object is non-empty.
+// enter consumes an opening bracket, and reports whether the array or object has entries. If it has none, enter also
+// consumes the closing bracket.
 func (p *jsonParser) enter(closing byte) bool {
 	p.descend()
 	if p.space(); p.peek() != closing {

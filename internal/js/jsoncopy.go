@@ -75,7 +75,7 @@ func (w *jsonWriter) reserve(size int) {
 	}
 }
 
-// copy writes the value at a position in the text of n.
+// copy writes the JSON value that starts at offset pos of n.src.text.
 func (w *jsonWriter) copy(n *lazyJSON, pos int) {
 	p := n.parserAt(pos)
 	size := p.valueEnd(pos) - pos

@@ -114,7 +114,7 @@ func (n *lazyJSON) find(key string) int {
 	return -1
 }
 
-// position returns the offset of an entry in the input, or 0 if the script added it.
+// position returns the offset of entry i in n.src.text, or 0 if the script has added, replaced or deleted the entry.
 func (n *lazyJSON) position(i int) int {
 	switch {
 	case !n.array:
@@ -146,7 +146,8 @@ func (n *lazyJSON) replace(i int, v goja.Value) {
 	n.release()
 }
 
-// drop notes that the text of an entry is no longer needed.
+// drop marks the source text of entry i as unused: it adds the text's size to n.dropped and clears the entry's
+// position.
 func (n *lazyJSON) drop(i int) {
 	pos := n.position(i)
 	if pos == 0 {
@@ -168,7 +169,7 @@ func (n *lazyJSON) release() {
 	}
 }
 
-// add appends an element, or a member with a key.
+// add appends the entry v. If n is an array, key is ignored.
 func (n *lazyJSON) add(key string, v goja.Value) {
 	n.values = append(n.values, v)
 	if n.array {

@@ -6,7 +6,7 @@ import (
 	"github.com/dop251/goja"
 )
 
-// newJSONParse returns a JSON.parse that builds objects directly.
+// newJSONParse creates JSON.parse. It uses jsonParser, which builds goja's objects directly from the text.
 func (vm *VM) newJSONParse() goja.Value {
 	return vm.Func("parse", 2, func(call goja.FunctionCall) goja.Value {
 		v, err := vm.parseJSON(jsonText(vm.toString(call.Argument(0))))

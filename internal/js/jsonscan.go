@@ -70,7 +70,7 @@ func (s *jsonScanner) token(i int) (c byte, at int) {
 	return 0, i
 }
 
-// scan skips a value and any white space before it.
+// scan validates the value at offset i, after any white space, and returns the offset at which the value ends.
 func (s *jsonScanner) scan(i int) int {
 	c, i := s.token(i)
 	text := s.text
@@ -185,8 +185,8 @@ func (s *jsonScanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	s.pos = i
 	s.expectKey()
 	key, _ = s.str()
-	// An object with such a key cannot be lazy. Proxy traps receive keys as UTF-8, so they cannot distinguish a lone
-	// surrogate from U+FFFD.
+	// Parse the object eagerly if the key contains a lone surrogate or U+FFFD. The proxy traps of a lazy object receive
+	// keys as UTF-8, in which the two look the same.
 	if hasSurrogate(key) || strings.ContainsRune(key, utf8.RuneError) {
 		object.eager = true
 	}

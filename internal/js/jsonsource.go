@@ -93,7 +93,8 @@ type jsonMember struct {
 	pos uint32 // offset of the value in the text
 }
 
-// members parses the object at pos, without its values, and appends its members to list.
+// members consumes the object at p.pos, and appends each member's key and value offset to list. It skips the values
+// without parsing them.
 func (p *jsonParser) members(list []jsonMember) []jsonMember {
 	for more := p.enter('}'); more; more = p.next('}') {
 		p.vm.checkpoint()
@@ -136,7 +137,8 @@ func asProperties(members []jsonMember) []jsonMember {
 	return append(list, named...)
 }
 
-// findMember returns the index of the last member with key, or -1. places may be nil.
+// findMember returns the index in list of the last member with key, or -1. places maps keys to indexes; if it is nil,
+// list is searched linearly.
 func findMember(list []jsonMember, places map[string]int32, key string) int {
 	if places != nil {
 		if i, ok := places[key]; ok {

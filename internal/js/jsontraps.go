@@ -87,7 +87,8 @@ func (n *lazyJSON) assign(key string, v goja.Value) bool {
 		n.replace(i, v)
 		return true
 	}
-	// An array can only be appended to here. Inherited properties are excluded too, because they may have a setter.
+	// Add only an object member or the element just past the end of an array. Leave other array keys to the caller, and
+	// also keys found on a prototype, which may have a setter.
 	if n.array && arrayIndex(key) != int64(n.length()) || n.vm.inherits(n.target, key) {
 		return false
 	}

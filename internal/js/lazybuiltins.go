@@ -95,8 +95,8 @@ func (vm *VM) reveal(v, key goja.Value) {
 	}
 }
 
-// revealOne calls reveal before a built-in that takes an object and a key. revealAll does the same for a built-in that
-// takes only an object.
+// revealOne runs before a built-in that takes an object and a key, such as Object.hasOwn. It calls reveal so that the
+// built-in sees that property. revealAll reveals every property, for built-ins such as Object.getOwnPropertyNames.
 func (vm *VM) revealOne(_ string, call *goja.FunctionCall) {
 	vm.reveal(call.Argument(0), call.Argument(1))
 }

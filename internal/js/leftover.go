@@ -93,8 +93,9 @@ func (vm *VM) bufferUnread() {
 	vm.unread = nil
 }
 
-// survive lets the call continue if a timer of an earlier call, or its continuation, has exceeded the CPU, stack or
-// heap limit. goja has unwound only that code. The VM is retired, because the code may have left variables inconsistent.
+// survive clears the run's error if a timer of an earlier call, or a promise callback that the timer started, has
+// exceeded the CPU, stack or heap limit. The current call can continue, because goja has unwound only the timer's code.
+// The VM is discarded after the call, because that code may have left module variables inconsistent.
 func (r *Run) survive() {
 	vm, timers := r.vm, &r.vm.loop.timers
 	if !vm.foreign || !timers.resumed || vm.runaways == maxRunaways || r.err == nil {
@@ -122,7 +123,8 @@ func (r *Run) handOver() {
 	vm := r.vm
 	l, timers := &vm.loop, &vm.loop.timers
 	switch {
-	case vm.share == nil: // top-level code leaves the same work on every VM, so a new VM would not help
+	case vm.share == nil:
+		// The VM is still loading. Do not retire it: the top-level code would leave the same work on a new VM.
 	case vm.dead, !r.done, vm.own != nil && vm.own.Err() != nil:
 		vm.retired = true
 	case l.busy():

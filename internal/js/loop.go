@@ -90,7 +90,7 @@ func (vm *VM) waivable() (settle func(fn func()), waive func() bool) {
 	}
 }
 
-// busy reports whether an operation has yet to complete.
+// busy reports whether any operation is pending, not counting those that were waived; see [VM.waivable].
 func (l *loop) busy() bool { return l.pending > l.waived }
 
 // nextTimers returns the queue that holds the next timer to run. Timers of earlier calls are skipped while the current
@@ -193,8 +193,8 @@ func (r *Run) WaitUntil(enough func() bool) bool {
 }
 
 // Await runs the script until the promise v settles, as part of the call and under its limits, and returns the result.
-// A value that is not a promise is returned unchanged. Call Await between Wait and End. A rejection fails only this
-// Await.
+// A value that is not a promise is returned unchanged. Call Await between Wait and End. If v is rejected, Await returns
+// the error, but the caller can still await other promises.
 func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -208,7 +208,8 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	if vm.dead {
 		return nil, errors.New("js: the VM has been interrupted and cannot run any more")
 	}
-	if r.err != nil && !r.err.touched { // report the earlier error now, because it is cleared before End runs
+	// End normally reports r.err to Options.Failed. Report it here, because it is about to be cleared.
+	if r.err != nil && !r.err.touched {
 		vm.engine.failed(r.hook, r.err.Kind)
 	}
 	r.promise, r.value, r.err, r.done = p, nil, nil, false

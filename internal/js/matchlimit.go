@@ -33,8 +33,8 @@ func init() {
 // limitMatch wraps exec so that exceeding a regexp2 limit stops the script. goja would only throw a RangeError. A
 // script that checks requests against a deny pattern could catch that error and let the request pass.
 //
-// A match that timed out is retried until the script has used a quarter of matchLimit in CPU time, because the process
-// may have been stopped or starved.
+// regexp2's timeout is in wall time, so a match can time out merely because the process was stopped or starved. A match
+// that timed out is therefore retried until the attempts have used a quarter of matchLimit in CPU time.
 func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
 		spent := vm.slot.used()
@@ -102,7 +102,7 @@ type textReader struct {
 	text             goja.String
 	at               int
 	unicode          bool
-	foldsDifferently bool // saw a character that Go always case-folds to an ASCII letter
+	foldsDifferently bool // saw U+017F or U+212A, which Go and JavaScript may case-fold differently
 }
 
 func (r *textReader) ReadRune() (c rune, size int, err error) {

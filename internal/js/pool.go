@@ -127,8 +127,9 @@ func (p *Pool) create(ctx context.Context, s *share) (*VM, error) {
 // queue holds waiting callers, oldest first.
 type queue []chan *VM
 
-// grant sends vm to the caller that has waited longest, and reports whether any caller was waiting. A nil vm lets the
-// caller proceed without giving it a VM.
+// grant sends vm to the caller that has waited longest, and reports whether any caller was waiting. In Pool.waiting, a
+// nil vm tells the caller to create its own VM. In share.waiting, vm is always nil and means that the route may now
+// borrow another VM.
 func (q *queue) grant(vm *VM) bool {
 	if len(*q) == 0 {
 		return false

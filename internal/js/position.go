@@ -61,11 +61,11 @@ func (vm *VM) describe(e *Error, v goja.Value) {
 func cleanStack(s string) string { return framePC.ReplaceAllString(s, ":$1:$2") }
 
 // parseStack sets the stack and position of e from a stack trace. The position comes from the first frame that is in a
-// module. For a subclass of Error, the leading super() calls are skipped, because they do not show where the error was
-// created.
+// module. For a subclass of Error, the trace begins with the super() calls of its constructors. Those frames are
+// skipped, so that the position is that of the code that created the error.
 func (vm *VM) parseStack(e *Error, stack string) {
 	var frames []string
-	inside := true // still in the constructor chain
+	inside := true // whether every frame so far is a super() call
 	for line := range strings.Lines(stack) {
 		line = strings.TrimSpace(line)
 		if !strings.HasPrefix(line, "at ") {

@@ -160,7 +160,8 @@ func (r *Run) settle() {
 		r.value, r.done = p.Result(), true
 	case goja.PromiseStateRejected:
 		r.vm.handled(p)
-		if r.vm.Context().Err() != nil { // the rejection may only be a result of the cancellation
+		// If the call was canceled or timed out, report that instead of the rejection, which it may have caused.
+		if r.vm.Context().Err() != nil {
 			r.fail(r.vm.contextError(r.vm.own))
 			return
 		}
@@ -233,8 +234,8 @@ func (r *Run) WaitEach(before func()) (goja.Value, error) {
 	return r.value, nil
 }
 
-// End ends the call. It must be called once, when the result is no longer needed. The call's context is canceled, and
-// later completions are dropped; see leftover.go for what that means for the VM.
+// End ends the call. It must be called once, when the result is no longer needed. It cancels the call's context and
+// drops the results of operations that finish later. Unfinished work may make the pool discard the VM; see leftover.go.
 func (r *Run) End() {
 	vm := r.vm
 	if !vm.active {

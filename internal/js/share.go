@@ -35,7 +35,8 @@ func (p *Pool) lend(s *share) bool {
 	return true
 }
 
-// takeBack releases one of the reservations of s, and admits waiting callers. p.mu must be held.
+// takeBack undoes one call of lend for the route s, and wakes as many of its waiting callers as the limits now allow.
+// p.mu must be held.
 func (p *Pool) takeBack(s *share) {
 	s.lent--
 	p.engine.lent.Add(-1)

@@ -57,9 +57,9 @@ func (s *slot) begin(ctx context.Context) {
 	s.streamed = 0
 }
 
-// enter marks the start of a stretch, a period in which the script runs without waiting. Most stretches are too short
-// for the watchdog to see. So if the heap has grown since the call began, enter reads its size, and [slot.measure]
-// reads it again at the end of the stretch.
+// enter marks the start of a stretch, a period in which the script runs without waiting. Most stretches end before the
+// watchdog's next tick, which would miss their allocations. So if the heap has grown past the call's baseline, enter
+// reads the heap size, and [slot.measure] reads it again at the end of the stretch to charge the difference.
 func (s *slot) enter() {
 	s.number++
 	if s.chunks.Load() != 0 && s.fired == 0 { // after an interrupt, keep the count for the error message

@@ -11,7 +11,8 @@ import (
 )
 
 // replay returns the rehearsal run that the current call belongs to, or nil. It returns nil for the top-level code of a
-// module, because that code runs in only some replays of a request.
+// module. That code runs only when a replay needs a new VM, so letting it consume the run's random numbers would make
+// replays of the same request differ.
 func (vm *VM) replay() *rehearsal.Run {
 	if !vm.engine.replays || !vm.active || vm.scope == nil {
 		return nil

@@ -25,7 +25,7 @@ func (vm *VM) WriteJSON(v goja.Value) ([]byte, error) {
 	return w.try(v)
 }
 
-// jsonWriter writes one JSON text. Its methods throw.
+// jsonWriter serializes one value as JSON. Its methods report errors by panicking with a JavaScript exception.
 type jsonWriter struct {
 	vm       *VM
 	buf      []byte
@@ -69,7 +69,7 @@ func (w *jsonWriter) try(v goja.Value) (data []byte, err error) {
 	return data, nil
 }
 
-// text returns the JSON text of v, or nil.
+// text returns the JSON text of v, or nil if JSON.stringify would return undefined.
 func (w *jsonWriter) text(v goja.Value) []byte {
 	defer w.vm.deeper(0)()
 	defer w.vm.setWorking(w.vm.slot.working)

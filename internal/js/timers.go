@@ -87,8 +87,9 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 			vm.retired, vm.warning = true, warnTimerIO
 		}
 	}
-	// Run.survive may let the call continue, so cancel the timer in case it repeats. Leave vm.foreign set, because
-	// Run.survive checks it.
+	// The callback was interrupted, overflowed the stack or panicked. Run.survive may still let the call continue, so
+	// cancel the timer to keep it from repeating. Leave vm.foreign set: it tells Run.survive whether the timer belongs
+	// to an earlier call.
 	if vm.dead {
 		t.clear(e.id)
 		return

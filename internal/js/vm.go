@@ -28,13 +28,13 @@ type VM struct {
 	scope   any
 	call    uint64 // sequence number of the latest call
 	active  bool   // a call has begun and not ended
-	foreign bool   // whether a continuation of an earlier call is running
+	foreign bool   // whether a timer or promise callback of an earlier call is running
 	token   *callToken
 
 	reactions int      // promise reactions of this call that have not run
-	leftovers int      // see Leftovers
-	runaways  int      // see Run.survive
-	unread    []Unread // see TrackUnread
+	leftovers int      // calls that ended with pending timers or promise callbacks
+	runaways  int      // timers of earlier calls that exceeded a limit; see Run.survive
+	unread    []Unread // bodies to buffer when the call ends; see TrackUnread
 
 	own       context.Context // derived from ctx on demand, with the time limit
 	cancel    context.CancelCauseFunc
@@ -49,7 +49,7 @@ type VM struct {
 	typed     bool // capTypedArrays has run
 	uses      int
 	idleSince time.Time
-	exceeded  string      // the match limit that caused the interrupt
+	exceeded  string      // describes the regular expression limit that caused the interrupt, or ""
 	halt      atomic.Bool // whether the script was interrupted; read by checkpoint
 	data      []byte      // set by a program's first run; see Program.Data
 	abandoned bool        // the top level has left timers or work behind
@@ -92,9 +92,12 @@ func (vm *VM) Member(hook int) bool { return vm.member&(1<<hook) != 0 }
 // Logger returns the logger that receives this VM's console output.
 func (vm *VM) Logger() *zap.Logger { return vm.log }
 
-// WarnOnce logs a constant message with the script's position, once per program.
+// WarnOnce logs message with the script's position, once per program. Every distinct message stays in memory, so
+// message must be a constant.
 func WarnOnce(vm *VM, message string) {
-	if vm.prog.firstRun { // the top level runs again, with the module's logger
+	// A program's first run has no logger. Do not mark the message as logged, so that it appears when a pool runs the
+	// top level again with the module's logger.
+	if vm.prog.firstRun {
 		return
 	}
 	if _, logged := vm.prog.warned.LoadOrStore(message, true); !logged {

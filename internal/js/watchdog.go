@@ -124,9 +124,10 @@ func (w *watchdog) look(now clocks, heap heapSize) bool {
 	share := w.share(now, running)
 	w.ticks.Add(1)
 	w.parallel.Store(int64(min(running, now.processors)))
-	// Divide the heap growth among the running scripts or, if there are more of them, among the goroutines waiting for
-	// a processor. Those goroutines also allocate whenever they are scheduled. Other running goroutines are not
-	// counted, because they may belong to the garbage collector.
+	// suspects is the number of goroutines among which the heap growth is divided. It is at least the number of running
+	// scripts. It also covers one script plus all goroutines that are waiting for a processor, because those allocate
+	// whenever they are scheduled. Other running goroutines are not counted, because they may belong to the garbage
+	// collector.
 	suspects := max(running, now.wanted-now.processors+1)
 	for _, s := range w.slots {
 		if stretch := s.stretch.Load(); stretch > 0 {

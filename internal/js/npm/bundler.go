@@ -34,7 +34,7 @@ type bundler struct {
 
 	// Esbuild resolves and loads files concurrently.
 	resolved atomic.Bool // an import was resolved, so the file parses
-	required sync.Map    // the paths of other modules in require() calls
+	required sync.Map    // import paths of the stored modules that are loaded with require()
 	watched  sync.Map    // the directories whose configuration files were passed to Watch
 	maps     sync.Map    // maps the path of each file compiled with tsconfig to its *sourcemap.Map
 }

@@ -63,7 +63,7 @@ func (o *observer) resolve(build api.PluginBuild, key importKey) string {
 	})
 }
 
-// record makes f collect its inputs while it is bundled.
+// record returns a new inputs, and modifies f so that bundling f records its dependencies there.
 func record(f *File, seen *observer) *inputs {
 	in := &inputs{Files: map[string]string{}, Imports: map[importKey]string{}, Modules: map[string]bool{}, seen: seen}
 	module := f.Module
@@ -156,7 +156,8 @@ func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
 	in.Imports[key] = path
 }
 
-// unchanged reports whether bundling f would find the same inputs.
+// unchanged reports whether all recorded files, imports and module lookups still give the same results, so that the
+// cached bundle of f is valid.
 func (in *inputs) unchanged(f File, seen *observer) bool {
 	for path, module := range in.Modules {
 		if f.Module(path) != module {

@@ -57,10 +57,10 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 
 // configure compiles code with the module's tsconfig.json, if that changes the output.
 //
-// esbuild normally applies the nearest tsconfig.json itself, but misses two cases. The first is a file with no
-// tsconfig.json in any parent directory. The second is the module's own file, which the plugin resolves so that "type"
-// in package.json cannot change its format. esbuild's Tsconfig option would cover both cases, but it would also
-// override the paths and JSX settings of every other package in a workspace.
+// esbuild normally applies the nearest tsconfig.json itself, but misses two cases. The first is an imported file with
+// no tsconfig.json in any parent directory. The second is the module's own file: the plugin bypasses esbuild's resolver
+// for it, so that "type" in package.json cannot change its format. esbuild's Tsconfig option would cover both cases,
+// but it would also override the paths and JSX settings of every other package in a workspace.
 func (b *bundler) configure(path, code string, loader api.Loader) (result api.OnLoadResult, changed bool) {
 	result = api.OnLoadResult{Contents: &code, Loader: loader}
 	if b.tsconfig == "" {

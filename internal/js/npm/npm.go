@@ -1,8 +1,8 @@
 // Package npm bundles a module's file with the files and packages that it imports, so that it can be stored and run
 // without Node.js or a build step. esbuild resolves the imports.
 //
-// Built-in modules and other stored modules are imported when the module is compiled. A file that imports nothing else
-// is left as it is, unless a tsconfig.json configures its JSX.
+// Imports of built-in modules and of other stored modules are not bundled; the compiler resolves them later. A file
+// with no other imports is left as it is, unless a tsconfig.json configures its JSX.
 //
 // The package works only on files. It neither runs code nor accesses the store.
 package npm
@@ -165,7 +165,7 @@ func ancestors(dir string) iter.Seq[string] {
 	}
 }
 
-// above finds the named file in dir or its nearest ancestor.
+// above returns the path of the named file in dir or in the nearest ancestor that has it, or "" if there is none.
 func above(dir, name string) string {
 	for dir := range ancestors(dir) {
 		file := filepath.Join(dir, name)

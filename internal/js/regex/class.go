@@ -162,7 +162,9 @@ func (t *translator) operands() (*set, error) {
 				return nil, err
 			}
 			if s.add(more); more.ranged {
-				n++ // a range cannot be an operand of -- or &&; counting it as two members enforces this
+				// A range is not a valid left operand of -- or &&. Count it twice, so that the n > 1 check above
+				// rejects an operator after it.
+				n++
 			}
 		}
 	}

@@ -29,8 +29,8 @@ func Warning(w Written) string {
 	return ""
 }
 
-// repair rewrites invalid syntax so that the pattern keeps the meaning that it had in earlier releases. It also returns
-// a description of the first syntax error.
+// repair rewrites invalid syntax so that the pattern keeps the meaning that it had in earlier releases. problem
+// describes the first construct that is invalid in JavaScript or has changed its meaning, or is "" if there is none.
 func repair(w Written) (source, problem string) {
 	source, problem = rewrite(w, false)
 	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTried {
@@ -41,8 +41,8 @@ func repair(w Written) (source, problem string) {
 	return source, problem
 }
 
-// maxTried limits the length of the patterns that [repair] compiles. It compiles a pattern to find out whether the
-// pattern relies on POSIX classes.
+// maxTried is the length of the longest pattern that [repair] compiles as a test. If the compilation fails, repair
+// tries again with text such as [:digit:] read as a POSIX class.
 const maxTried = 1000
 
 // goClass converts a character class in Go's syntax, such as [[:digit:]], to ranges of UTF-16 code units.
@@ -63,8 +63,9 @@ func rewrite(w Written, posix bool) (source, problem string) {
 	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
 	groups := t.countNames()
 	pieces := make([]string, 0, len(t.src))
-	// open has one entry per open group. For an assertion that must not be repeated, the entry is the group's index in
-	// pieces. For other groups, it is -1.
+	// open has one entry per open group. If the group is a lookaround on which JavaScript forbids a quantifier, the
+	// entry is the index of its "(" in pieces, so that it can be wrapped in (?:…) if one follows. Otherwise the entry
+	// is -1.
 	var open []int
 	classes := 0
 	for t.pos < len(t.src) {

@@ -12,8 +12,8 @@ import (
 // [\udc00-\udfff] with [\ud800-\udbff], and never finds [\ud83d\ude00].
 //
 // The workaround matches each surrogate with a class that also contains a unique range of ordinary characters, called a
-// tag. The tag makes the key unique, and makes the class too large to be a search prefix. A lookahead before the class
-// prevents the tag itself from matching.
+// tag. The tag makes the lookup key unique, and makes the class too large to be a search prefix. A lookahead before the
+// class requires a surrogate, so the tag's own characters never match.
 
 // notSurrogate matches any code unit that is not a surrogate.
 const notSurrogate = `[\x00-\ud7ff\ue000-\uffff]`
