@@ -30,7 +30,8 @@ type OpResult struct {
 	Created bool
 	// Changed is false if the resource was stored with the same data already.
 	Changed bool
-	// Version is the version of the resource now, or the index of its deletion.
+	// Version is the resource's version after the operation. For a deletion, it is the version that the command assigns
+	// to its changes; see [DB.VersionOf].
 	Version uint64
 	// Record is the resource as it is now. For deletions only its Key is set.
 	Record
@@ -149,7 +150,7 @@ func failAll(outcomes []Outcome, err error) []Outcome {
 // batch is the write transaction of an Apply call.
 type batch struct {
 	tx      *bolt.Tx
-	window  int // how many ids of commands are remembered
+	window  int // number of command IDs kept for deduplication
 	bounds  bounds
 	meta    meta
 	rewind  *rewindLog
@@ -268,7 +269,7 @@ func (b *batch) command(index uint64, cmd *Command, outcome *Outcome) error {
 	return b.remember(cmd.ID, outcome)
 }
 
-// roll adds a command's changes to the rolling hash and to the feed.
+// roll adds a command's changes to the rolling hash, and queues them in b.changes for publication after the commit.
 func (b *batch) roll(index uint64, id [16]byte, p *plan) {
 	h := sha256.New()
 	number := func(v uint64) { h.Write(binary.BigEndian.AppendUint64(nil, v)) }

@@ -11,8 +11,9 @@ import (
 )
 
 // Backup writes a point-in-time copy of user data, including encrypted keys, jobs and certificate files, without
-// blocking writes. It also works on a halted node. Cluster members, their locks and command IDs are omitted. The
-// format is that of a snapshot with a different magic. The time at is recorded in the [SnapshotHeader].
+// blocking writes. It also works on a halted node. Command IDs and the kinds in clusterKinds, such as members and
+// locks, are omitted. The format is that of a snapshot with a different magic prefix. The argument at becomes
+// [SnapshotHeader.Taken].
 func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 	s, err := db.beginSnapshot()
 	if err != nil {

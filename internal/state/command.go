@@ -49,11 +49,11 @@ type Op struct {
 	Data []byte
 	// If must hold for the change to happen.
 	If Condition
-	// Against holds the fingerprints of the resources that Data was validated against. If one differs when the
-	// operation is applied, it fails with the code conflict.
+	// Against holds the fingerprints of the resources that Data was validated against. If any of those fingerprints has
+	// changed by the time the operation is applied, the operation fails with the code conflict.
 	Against map[resource.Key]string
-	// Needs lists resources that must exist as long as this one does: they can be deleted only with or after it. It
-	// applies only to internal kinds; see [Internal].
+	// Needs lists the resources that this resource depends on. They cannot be deleted while this resource exists,
+	// unless the same command deletes it too. Needs applies only to internal kinds; see [Internal].
 	Needs []resource.Key
 	// Expires is when the resource ceases to exist. The zero time means never.
 	Expires time.Time
@@ -82,18 +82,19 @@ func Put(obj resource.Object, cond Condition) (Op, error) {
 func Delete(key resource.Key, cond Condition) Op { return Op{Delete: true, Key: key, If: cond} }
 
 // Require returns an operation that changes nothing, but fails its whole command unless cond holds for the resource.
-// With a lock's version, it fences off a holder that has lost the lock.
+// For example, a lock holder can require the lock's version, so that its writes fail once it has lost the lock.
 func Require(key resource.Key, cond Condition) Op { return Op{Only: true, Key: key, If: cond} }
 
 // Command is a group of changes that are applied atomically.
 type Command struct {
-	// ID deduplicates the command: if it was already applied, its first outcome is returned. The zero ID is not
-	// deduplicated.
+	// ID deduplicates the command. If a command with this ID was already applied, Apply returns the earlier outcome and
+	// changes nothing. The zero ID is not deduplicated.
 	ID [16]byte
 	// Since is the proposer's applied index when it first proposed the command. If that was too long ago to detect a
 	// duplicate, the command is rejected; see [ErrForgotten].
 	Since uint64
-	// Time becomes createdAt and updatedAt. The proposer stamps it; applying reads no clock.
+	// Time becomes createdAt and updatedAt of the changed resources. The proposer sets it, because nodes would diverge
+	// if each read its own clock while applying.
 	Time time.Time
 	// Proposer is the server id of the node that made the command; informational.
 	Proposer string
@@ -111,8 +112,8 @@ type Command struct {
 	// recoveries set it. Versions are derived from log indexes, which can repeat after a restore or a recovery. Without
 	// the jump, a client could see the same version for different content. Anew needs [LevelAnew].
 	Anew bool
-	// Origin identifies the author of the changes. The history records the command only if it is set; see
-	// [Origin.Keeps]. It needs [LevelTrials].
+	// Origin identifies the author of the changes. The history records only commands that have an Origin; see
+	// [Origin.Keeps]. Origin needs [LevelTrials].
 	Origin *Origin
 
 	// changes holds the operations of a decoded command in wire form, including their references and claims.

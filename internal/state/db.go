@@ -32,7 +32,7 @@ type Options struct {
 // DB is the state of one node. It is safe for concurrent use.
 type DB struct {
 	dir     string
-	window  int    // how many ids of commands are remembered; the same on all nodes
+	window  int    // number of command IDs kept for deduplication; the same on all nodes
 	bounds  bounds // history limits; the same on all nodes
 	rebuilt string // why Open discarded the state
 
@@ -119,8 +119,8 @@ func (db *DB) AppliedTerm() uint64 { return db.current().term }
 // ClusterID is the id of the cluster, or "" before the first command.
 func (db *DB) ClusterID() string { return db.current().clusterID }
 
-// SealID returns the ID that encrypted values are bound to: the first ID of the cluster that encrypted them. It
-// survives a change of the cluster ID, and is restored with a backup.
+// SealID returns the cluster ID that encrypted values are bound to. This is the original ID of the cluster that
+// encrypted them, so it stays the same when the cluster ID is replaced. Restoring a backup adopts the backup's seal ID.
 func (db *DB) SealID() string {
 	m := db.current()
 	return m.sealID()

@@ -10,12 +10,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// dedupeWindow is how many command ids are remembered. It is counted in commands and not in
-// time, so that all nodes forget the same ones.
+// dedupeWindow is the number of recent command IDs that are kept for deduplication. The limit is a count rather than a
+// duration, so that all nodes evict the same IDs.
 const dedupeWindow = 65_536
 
-// ErrForgotten is wrapped by the error of a command that was first proposed too long ago to know whether it was
-// applied. The command is not applied now.
+// ErrForgotten is wrapped by the error for a retry that is too old to deduplicate. The retry is rejected, but an
+// earlier attempt of the command may have been applied.
 var ErrForgotten = errors.New("the outcome of the command is no longer known")
 
 // forgotten returns an error if cmd is too old to be deduplicated. An earlier attempt of cmd may have been applied at

@@ -24,10 +24,10 @@ const formatPlain byte = 0x01
 //	  uint64 min_version = 3;
 //	  string proposer    = 4;
 //	  repeated Change changes = 5;
-//	  bytes  chunk       = 6;  // alone: a part of a large command
-//	  Large  large       = 7;  // alone: a command made of chunks
-//	  uint64 since       = 8;  // the last entry that the proposer had at its first try
-//	  bool   anew        = 9;  // since level 2: versions begin anew
+//	  bytes  chunk       = 6;  // a part of a large command; excludes the command fields
+//	  Large  large       = 7;  // the list of a command's chunks; excludes the command fields
+//	  uint64 since       = 8;  // the proposer's applied index at its first attempt
+//	  bool   anew        = 9;  // since level 2: resource versions jump; see Command.Anew
 //	  Origin origin      = 10; // since level 7: the command is part of the history
 //	  fixed32 checksum   = 15;
 //	}
@@ -68,8 +68,8 @@ type envelope struct {
 	large   *large
 }
 
-// Encode writes the command as one log entry, which may be too large for a log: see [Split]. Errors have the code
-// bad_request for invalid operations, or too_large above [MaxCommandSize].
+// Encode serializes the command. The result may exceed [MaxEntry], so pass it to [Split] to get log entries. Errors
+// have the code bad_request for invalid operations, or too_large above [MaxCommandSize].
 func (c *Command) Encode() ([]byte, error) {
 	changes, err := c.changesOf()
 	if err != nil {
@@ -322,7 +322,6 @@ func (f field) string() (string, error) {
 	return string(b), err
 }
 
-// appendLinks writes references and claims.
 func appendLinks(b []byte, refField, claimField protowire.Number, refs []resource.Reference, claims []resource.Claim) []byte {
 	var sub []byte
 	for _, r := range refs {

@@ -8,7 +8,7 @@ import (
 )
 
 // FeatureLevel is the highest command level that this version understands. Each command declares the level that it
-// needs, and a higher one halts this node.
+// needs. A command that needs more than FeatureLevel halts this node.
 const FeatureLevel = 14
 
 // level returns the [FeatureLevel] that a change type needs. A new type gets the next level, so that it is not
@@ -45,12 +45,13 @@ const (
 	LevelServices = 10
 	// LevelRollouts adds candidates with steps or a namespace, and the record of applied resource files.
 	LevelRollouts = 11
-	// LevelRoutes adds hosts, when and rewrite in routes, errors in namespaces, and the options of validate that came
-	// with them.
+	// LevelRoutes adds the route fields "hosts", "when" and "rewrite", the namespace field "errors", and the options of
+	// the validate policy that were introduced with them.
 	LevelRoutes = 12
-	// LevelTokens adds the policy llm, count in rate limits, and resource in jwt.
+	// LevelTokens adds the llm policy, the rate limit option "count", and the jwt option "resource".
 	LevelTokens = 13
-	// LevelDeny adds denyByDefault, public, literalPaths, guard in steps, and repeat counts in conditions.
+	// LevelDeny adds "denyByDefault", "public", "literalPaths", the "guard" field of steps, and repeat counts in
+	// conditions.
 	LevelDeny = 14
 )
 

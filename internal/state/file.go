@@ -25,8 +25,9 @@ func FileNames() []string { return []string{FileName, FileName + ".new", dirtyFi
 // unknownBoot is written if the boot ID is unavailable. A dirty file with this value always causes a rebuild.
 const unknownBoot = "unknown"
 
-// boltOptions returns the options for state.db. The file is not synced: the Raft log is, and the boot ID detects when
-// unsynced writes may have been lost. The large mmap keeps file growth from blocking on readers.
+// boltOptions returns the options for state.db. Writes skip fsync, because the Raft log makes them durable and a
+// changed boot ID reveals when they may have been lost. The initial mmap is large because bbolt must wait for all
+// readers before it can remap a growing file.
 func boltOptions() *bolt.Options {
 	opts := &bolt.Options{
 		Timeout:        time.Second,
@@ -59,8 +60,9 @@ func (db *DB) discard(reason string) error {
 	return nil
 }
 
-// openFile opens state.db if it is valid, and otherwise creates a new one. If writing [dirtyFile] failed with markErr,
-// no new database is created. Without that marker, a machine crash could lose unsynced writes unnoticed.
+// openFile opens state.db if it is valid, and otherwise creates a new one. markErr is the error from writing
+// [dirtyFile], if any. If markErr is set, openFile returns it instead of creating a database: without the dirty file, a
+// machine crash could lose unsynced writes unnoticed.
 func (db *DB) openFile(markErr error) error {
 	if _, err := os.Stat(db.path()); err != nil && markErr != nil {
 		return markErr
@@ -199,7 +201,7 @@ func markClean(dir string) error {
 	return nil
 }
 
-// kernelBootID identifies the boot of this machine.
+// kernelBootID returns an ID that changes with every boot, or unknownBoot if the kernel provides none.
 func kernelBootID() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil || len(strings.TrimSpace(string(id))) == 0 {

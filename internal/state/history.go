@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// The history records the author and the previous content of each change made by a command with an [Origin]. Previous
-// contents are deduplicated by hash and stored when they are replaced; the current content is read from the resource
-// itself.
+// The history records the author and the previous content of each change made by a command with an [Origin]. A
+// resource's content is copied to the history only when it is replaced or deleted, and identical contents are stored
+// once, under their hash. The current content is read from the resource itself.
 
 // History limits. The oldest transactions are trimmed when a new one is added, and their age is measured from the new
 // transaction's timestamp. All nodes must trim alike, so changing these requires a new feature level.
@@ -24,8 +24,8 @@ const (
 	maxHistoryAge   = 90 * 24 * time.Hour
 )
 
-// bounds limits the number of transactions in the history and their total size. If one transaction replaces more than
-// half the size limit, the history records the transaction but not the replaced contents.
+// bounds limits the number of transactions in the history and their total size. If the contents that one transaction
+// replaces exceed half the size limit, the history records the transaction without those contents.
 type bounds struct{ count, bytes uint64 }
 
 // Transaction is a command that the history keeps.

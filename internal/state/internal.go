@@ -8,15 +8,15 @@ import "slices"
 const (
 	// DataKey is a wrapped key that encrypts secrets; package keyring.
 	DataKey = "datakey"
-	// Member is a server of the cluster, by its id; package raftstorage.
+	// Member is a server of the cluster, keyed by server ID; package raftstorage.
 	Member = "member"
-	// Session is one run of a node. Its locks are released when it ends; package raftstorage.
+	// Session lasts for one run of a node. Ending a session releases its locks; package raftstorage.
 	Session = "session"
 	// Lock is held by a session. Its version is the fencing token; package raftstorage.
 	Lock = "lock"
-	// Job is the last run of work that is done once per cluster; package raftstorage.
+	// Job records the last run of a task that only one node of the cluster performs; package raftstorage.
 	Job = "job"
-	// File is a value of the certificate storage, by its path; package raftstorage.
+	// File is an entry in the certificate storage, keyed by path; package raftstorage.
 	File = "file"
 	// Setting is a cluster-wide setting; package raftstorage.
 	Setting = "setting"

@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// The buckets of state.db.
+// The buckets of state.db, each shown as key -> value. A 0 stands for the zero byte that separates the parts of a key.
 //
 //	meta       "state" -> meta
 //	resources  one bucket per kind: namespace 0 name -> stored

@@ -16,7 +16,7 @@ import (
 // that are not listed rank last.
 var linkedFirst = []string{"route", "service", "module", "domain", "collection"}
 
-// checkUnused reports a deleted resource that others still need.
+// checkUnused records a failure if other resources still refer to the resource that e deletes.
 func (p *plan) checkUnused(e *effect) error {
 	kinds, err := p.linkedKinds(e, func(*effect) bool { return true })
 	if err == nil && len(kinds) > 0 {
@@ -25,9 +25,9 @@ func (p *plan) checkUnused(e *effect) error {
 	return err
 }
 
-// linkedKinds returns the kinds of the resources that will still refer to e after the command. Resources that the
-// command itself touches are first filtered by the callback. Expired resources are skipped and added to the plan for
-// deletion.
+// linkedKinds returns the kinds of the resources that will still refer to e after the command. A referrer that the
+// command itself touches is included only if count returns true for it. Expired referrers are skipped and added to the
+// plan for deletion.
 func (p *plan) linkedKinds(e *effect, count func(*effect) bool) (map[string]bool, error) {
 	kinds := map[string]bool{}
 	// Look up the referrers that the command does not touch. One per kind is enough, so seek to the next kind after a
@@ -172,7 +172,7 @@ func link(tx *bolt.Tx, key resource.Key, s *stored) error {
 }
 
 // linkAll adds the new value of each effect to the indexes, inserting references and claims in key order. bbolt splits
-// a leaf only when it commits, so any other order takes quadratic time.
+// a leaf only on commit, so unordered inserts would keep shifting the entries of one growing leaf, in quadratic time.
 func linkAll(tx *bolt.Tx, effects []*effect) error {
 	type entry struct{ key, value []byte }
 	var refs, claims []entry

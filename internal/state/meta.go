@@ -25,7 +25,7 @@ type meta struct {
 	hash        [sha256.Size]byte
 	latest      [16]byte // id of the last command that changed something
 	latestIndex uint64
-	ids         uint64 // how many command ids are remembered
+	ids         uint64 // number of command IDs stored for deduplication
 	forgot      uint64 // log index of the newest command whose ID was evicted
 	chunkBytes  uint64
 	ahead       uint64 // offset from log indexes to versions; see [Command.Anew]
@@ -120,7 +120,8 @@ func decodeMeta(value []byte) (meta, error) {
 // sealID returns the cluster ID that encrypted values are bound to.
 func (m *meta) sealID() string { return cmp.Or(m.origin, m.clusterID) }
 
-// rename sets the cluster ID, unless id is empty.
+// rename sets the cluster ID, unless id is empty. An existing seal ID is preserved, so that encrypted values stay
+// readable.
 func (m *meta) rename(id string) {
 	if id == "" || id == m.clusterID {
 		return
@@ -147,7 +148,7 @@ func (m *meta) anew(cmd *Command, index, maxVersion uint64) {
 // index in the history. Versions equal log indexes until a restore or a recovery; see [Command.Anew].
 func (db *DB) VersionOf(entry uint64) uint64 { return entry + db.current().ahead }
 
-// EntryOf returns the log index that assigned a version, or 0 if it predates the last [Command.Anew].
+// EntryOf returns the index of the log entry that assigned version, or 0 if version predates the last [Command.Anew].
 func (db *DB) EntryOf(version uint64) uint64 {
 	ahead := db.current().ahead
 	return max(version, ahead) - ahead

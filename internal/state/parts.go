@@ -15,13 +15,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Restore is a change that replaces all user data with a backup. The backup must already be stored as [Part]
-// resources in the namespace ID, ordered by name. All parts are deleted afterwards, including those of other backups.
-// Members, sessions, locks and settings are kept. Resources that differ from their current value get the restore's
-// version.
+// Restore is a change that replaces all user data with a backup. The backup must already be stored as [Part] resources,
+// ordered by name, whose namespace is [Restore.ID]. All parts are deleted afterwards, including those of other backups.
+// The other kinds in clusterKinds, such as members and locks, are kept. Resources that differ from their current value
+// get the restore's version.
 //
-// It fails without effect, with the code conflict if parts are missing or validation_failed if their content is
-// invalid. Either all nodes restore or none does.
+// A failed restore changes nothing. The error has the code conflict if parts are missing, or validation_failed if their
+// content is invalid. Either all nodes restore or none does.
 type Restore struct {
 	// ID distinguishes concurrent uploads. It is at most 1 KiB, without zero bytes.
 	ID string

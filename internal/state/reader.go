@@ -153,7 +153,8 @@ func (r *Reader) After(ctx context.Context, kind, namespace, prefix, name string
 // keysPerContextCheck is how many keys are skipped between context checks.
 const keysPerContextCheck = 4096
 
-// Count is how many resources Page would list without an offset.
+// Count returns the number of resources of a kind and namespace whose names begin with prefix. Unlike Page, it includes
+// expired resources that have not been deleted yet.
 func (r *Reader) Count(kind, namespace, prefix string) int {
 	bucket := r.tx.Bucket(bucketResources).Bucket([]byte(kind))
 	if bucket == nil {

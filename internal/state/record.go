@@ -75,7 +75,8 @@ func (s *stored) encode() []byte {
 	return appendChecksum(b)
 }
 
-// decodeStored decodes a stored value. The result's data aliases value; its strings are copies.
+// decodeStored decodes a stored resource. References and claims are decoded only if links is true. The result's data
+// field shares memory with value, whereas its strings are copies.
 func decodeStored(value []byte, links bool) (*stored, error) {
 	body, err := cutChecksum(value)
 	if err != nil {

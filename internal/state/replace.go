@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// replace applies an entry that restores a backup. A *HaltError means that the entry is not understood, and a
-// *StorageError that it can be retried.
+// replace applies an entry that restores a backup. It returns a *HaltError if this version does not understand the
+// entry, or a *StorageError if writing failed and the entry can be retried.
 func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -65,7 +65,7 @@ func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 
 // replacement builds a new state from a backup and the retained parts of the old state.
 type replacement struct {
-	window  int // how many ids of commands are remembered
+	window  int // number of command IDs kept for deduplication
 	bounds  bounds
 	entry   Entry
 	cmd     *Command
@@ -211,7 +211,8 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	return l.commit()
 }
 
-// put writes a resource from the backup. It gets a new version unless the stored value is identical.
+// put writes a resource from the backup. The resource gets a new version unless the old state, tx, holds an identical
+// value.
 func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte) error {
 	var same bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {

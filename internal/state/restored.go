@@ -48,7 +48,7 @@ func (r *replacement) note(tx *bolt.Tx, backup meta) error {
 	header, at := backup.header(), r.cmd.Time.UTC()
 	data, err := json.Marshal(Restored{ID: r.restore.ID, ClusterID: header.ClusterID, Index: header.Index, Taken: header.Taken, At: at})
 	if err != nil {
-		return &contentError{err} // only a time can fail to encode, and it does so on every node
+		return &contentError{err} // only a timestamp can fail to encode, so every node rejects the backup alike
 	}
 	kind, err := tx.Bucket(bucketResources).CreateBucketIfNotExists([]byte(restoredKey().Kind))
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 // maxRewindBytes bounds the memory for previous values. The oldest ones are dropped first.
 const maxRewindBytes = 32 << 20
 
-// rewindLog holds the previous values of documents and collections, so that a rehearsal can read the state in which
-// a request began. It is local to the node, and empty outside of rehearsals.
+// rewindLog holds the previous values of documents and collections, so that a rehearsal can replay a request against
+// the state as it was when the original request began. The log is local to the node, and empty outside of rehearsals.
 type rewindLog struct {
 	mu      sync.Mutex
 	until   time.Time // when recording ends; zero if recording is off

@@ -64,9 +64,9 @@ func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 	return m, magic, err
 }
 
-// readSnapshot reads a whole snapshot or backup, depending on magic, and calls add for each record. The input is
-// known to be valid only once it returns without an error. It allocates little more than the largest record, whatever
-// lengths the input declares.
+// readSnapshot reads a whole snapshot or backup, depending on magic, and calls add for each record. The checksum comes
+// last, so the caller must not trust the records until readSnapshot returns without an error. It allocates little more
+// than the largest record, whatever lengths the input declares.
 func readSnapshot(r io.Reader, magic string, add func(s section, key, value []byte) error) (meta, error) {
 	sum := sha256.New()
 	in := bufio.NewReaderSize(r, 64<<10)

@@ -77,8 +77,8 @@ func (db *DB) Wait(ctx context.Context, index uint64) error {
 	}
 }
 
-// minAnew separates plain log indexes from versions assigned after [Command.Anew]. Log indexes never grow this large.
-// The later versions are always larger, because they start at the Unix time in microseconds.
+// minAnew separates plain log indexes from versions assigned after [Command.Anew]. Log indexes never reach minAnew.
+// Versions assigned after Anew always exceed it, because they start at the Unix time in microseconds.
 const minAnew = 1 << 48
 
 // WaitVersion is like [DB.Wait], but also accepts a version that [DB.VersionOf] returned on any node. It works even if

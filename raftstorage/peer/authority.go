@@ -13,13 +13,14 @@ import (
 	"time"
 )
 
-// memberLabel is the label that the key of the certificate authority is derived with.
+// memberLabel is the HKDF label for deriving the CA's key from the cluster secret.
 const memberLabel = "dgate/raft/ca/v1"
 
 const (
 	// dnsName is the DNS name in every node certificate derived from a secret.
 	dnsName = "dgate-cluster"
-	// leafLife is a certificate's validity from its creation. leafSkew backdates it, for clocks that are behind.
+	// leafLife is how long a node certificate is valid after its creation. leafSkew is how far NotBefore is backdated,
+	// so that peers whose clocks are behind accept the certificate.
 	leafLife = 30 * 24 * time.Hour
 	leafSkew = 48 * time.Hour
 	// leafRenew is the age after which the next handshake creates a new certificate. Certificates are not persisted.
@@ -32,8 +33,8 @@ type authority struct {
 	key  ed25519.PrivateKey
 }
 
-// newAuthority derives an authority. Its certificate is the same on every node, to the last byte:
-// nothing in it is random, and Ed25519 signs the same bytes in the same way.
+// newAuthority derives the CA from the secret and the cluster name. Every node gets an identical CA certificate,
+// because the template has no random fields and Ed25519 signatures are deterministic.
 func newAuthority(secret *Secret, cluster string) (*authority, error) {
 	seed := secret.Derive(cluster, memberLabel)
 	key := ed25519.NewKeyFromSeed(seed[:])

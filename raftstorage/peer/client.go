@@ -54,8 +54,8 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 	var begun atomic.Bool
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { begun.Store(true) }}
 	answer, err := l.conn.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
-	// If no headers were written, the request was not sent. That is not certain for a canceled request, because
-	// RoundTrip can return while another goroutine is still writing.
+	// If no headers were written, the request was not sent, so return an *Error for [NotSent] to recognize. Exclude
+	// canceled requests: for those, RoundTrip can return while another goroutine is still writing the headers.
 	if err != nil && !begun.Load() && r.Context().Err() == nil {
 		c.drop(r.URL.Host, l)
 		err = &Error{Address: r.URL.Host, Err: err}
@@ -87,7 +87,7 @@ func (c *client) reserve(ctx context.Context, address string) (*link, error) {
 	}
 }
 
-// link returns the connection to an address, and makes it if there is none.
+// link returns the pooled link for address. If there is none, it creates a link and dials in the background.
 func (c *client) link(address string) *link {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +116,7 @@ func (c *client) open(address string, l *link) {
 	close(l.ready)
 }
 
-// drop forgets a connection that is not usable any more.
+// drop removes l from the pool, unless a newer link has replaced it. It does not close the connection.
 func (c *client) drop(address string, l *link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

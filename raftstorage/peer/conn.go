@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// conn is a connection tracked by its port. It must not look like a *tls.Conn, or net/http would require the ALPN
-// protocol "h2".
+// conn is a connection tracked by its port. It hides the methods of *tls.Conn, because net/http requires the ALPN
+// protocol "h2" for HTTP/2 on a connection that it recognizes as TLS.
 type conn struct {
 	net.Conn // the TLS connection once the handshake is done
 
@@ -26,7 +26,8 @@ type conn struct {
 	once        sync.Once
 }
 
-// Close closes the raw connection, because sending close_notify to a peer that is not reading would block for seconds.
+// Close closes the TCP connection directly. Closing the TLS connection would send close_notify, which blocks for
+// seconds if the peer is not reading.
 func (c *conn) Close() error {
 	var err error
 	c.once.Do(func() {
@@ -36,8 +37,8 @@ func (c *conn) Close() error {
 	return err
 }
 
-// steady is a raft connection that times out if it stalls in the middle of a message. Raft sets deadlines only on the
-// sending side, and for a snapshot the deadline is practically infinite.
+// steady is a raft connection that times out if it stalls in the middle of a message. Raft's own deadlines are not
+// enough: it sets them only on the sending side, and for a snapshot the deadline is practically infinite.
 type steady struct {
 	*conn
 	stall time.Duration

@@ -40,7 +40,8 @@ func NewCredentials(cluster, serverID string) *Credentials {
 	return &Credentials{cluster: cluster, serverID: serverID, now: time.Now}
 }
 
-// UseSecrets trusts the members that know any of the secrets, and signs this node's certificate with current.
+// UseSecrets trusts the members that know any of the secrets. This node's certificate is signed by the CA derived from
+// the current secret.
 //
 // To rotate the secret of a running cluster, reload all nodes three times. First add the new secret to previous, then
 // swap the old and new secrets, and finally remove the old secret. The last step also closes the connections of peers
@@ -96,7 +97,7 @@ func (c *Credentials) serve(p *Port, is bool) {
 	}
 }
 
-// holds reports whether an accepted peer is still trusted.
+// holds reports whether v, which passed an earlier handshake, is still trusted by the current credentials.
 func (c *Credentials) holds(v verified) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

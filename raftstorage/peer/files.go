@@ -45,8 +45,9 @@ type fileStamp struct {
 	size     int64
 }
 
-// UseFiles trusts the members that have a certificate of a custom PKI. The error names the file. A cluster cannot go
-// from secrets to files while it runs: its nodes stop talking to each other until all of them have changed.
+// UseFiles trusts the members that have a certificate from a custom PKI. Errors name the file at fault. Switching from
+// secrets to files interrupts a running cluster, because nodes that have switched cannot communicate with those that
+// have not.
 func (c *Credentials) UseFiles(f Files) error {
 	if err := c.check(); err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Identity is a peer's identity according to its certificate. Members trust each other: any that knows the secret can
-// issue a certificate with any ID.
+// Identity is a peer's identity according to its certificate. It does not protect members from each other, because any
+// node that knows the secret can issue a certificate with any ID.
 type Identity struct {
 	// Cluster is the peer's cluster name, which always equals this node's.
 	Cluster string
@@ -25,12 +25,14 @@ type Identity struct {
 	Edge bool
 }
 
-// ServerIDHeader is the request header that carries the sender's server ID. It is used if the certificate names none.
+// ServerIDHeader is the request header that carries the sender's server ID. It is used only if the sender's certificate
+// contains no server ID.
 const ServerIDHeader = "X-DGate-Server-ID"
 
 type identityKey struct{}
 
-// From returns the caller's identity in a port's handler, and the zero value elsewhere.
+// From returns the identity of the peer that sent an RPC, given the request's context. For any other context, it
+// returns the zero value.
 func From(ctx context.Context) Identity {
 	id, _ := ctx.Value(identityKey{}).(Identity)
 	return id
@@ -58,12 +60,13 @@ type verified struct {
 	leaf  *x509.Certificate
 }
 
-// holds reports whether an accepted peer is still trusted.
+// holds reports whether v, which passed an earlier handshake, also satisfies the CAs and required name of t.
 func (t *trust) holds(v verified) bool {
 	return slices.ContainsFunc(v.roots, func(root string) bool { return t.roots[root] }) && t.checkName(v.leaf) == nil
 }
 
-// identify authenticates the peer of a handshake. usage is the peer's side of the connection.
+// identify authenticates the peer of a handshake. usage is asServer if this node dialed the peer, and otherwise
+// asClient.
 func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now time.Time) (verified, error) {
 	if state.NegotiatedProtocol != RaftProtocol && state.NegotiatedProtocol != RPCProtocol {
 		return verified{}, &refusal{reason: reasonProtocol, text: "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol}

@@ -172,8 +172,9 @@ func (p *Port) Close() error {
 	return err
 }
 
-// recheck closes the connections of peers that are no longer trusted. It also moves new requests to new connections.
-// The existing connections use this node's previous certificate, so peers will close them when they stop trusting it.
+// recheck closes the connections of peers that t no longer trusts. It also makes future RPCs dial new connections: the
+// existing ones were authenticated with this node's previous certificate, and peers will close them once that
+// certificate is no longer trusted.
 func (p *Port) recheck(t *trust) {
 	p.client.renew()
 	p.closeConns(func(c *conn) bool {
@@ -296,8 +297,8 @@ func (p *Port) welcome(c *conn) error {
 	return nil
 }
 
-// answer is the status byte that the server sends after the handshake. Only then does the client know that its own
-// certificate was accepted.
+// answer is the status byte that the server sends after the handshake. In TLS 1.3, the client finishes its handshake
+// before the server verifies the client's certificate, so the client waits for this byte to learn that it was accepted.
 type answer byte
 
 const (

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Per-connection HTTP/2 limits. Pings detect a dead peer within five seconds, and a stalled snapshot stream must not
-// block the other streams.
+// Per-connection HTTP/2 limits. Pings detect a dead peer within five seconds. streamWindow is smaller than connWindow,
+// so that a stalled snapshot stream cannot use up the connection's flow-control window and block the other streams.
 const (
 	maxStreams   = 1000
 	maxHeader    = 64 << 10
@@ -116,8 +116,8 @@ func (s *server) close() {
 // serverLog is the error log of net/http, which reports handler panics, for example.
 type serverLog Port
 
-// pingTimeoutMessage is what net/http logs when a peer is cut off. It is dropped, because the cluster logs that more
-// clearly.
+// pingTimeoutMessage is what net/http logs when a peer becomes unreachable. serverLog drops this message, because the
+// cluster logs a clearer one.
 const pingTimeoutMessage = "timeout waiting for PING response"
 
 func (l *serverLog) Write(b []byte) (int, error) {

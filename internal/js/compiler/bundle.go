@@ -176,7 +176,6 @@ func (b *bundler) declared(entry *loaded) string {
 	return fmt.Sprintf("\n;%s.declared = {%s%s};", runtimeParam, s.String(), extra)
 }
 
-// setup registers the callbacks of the esbuild plugin.
 func (b *bundler) setup(build api.PluginBuild) {
 	build.OnResolve(api.OnResolveOptions{Filter: ".*"}, b.resolve)
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsUser}, b.loadUser)
@@ -186,7 +185,6 @@ func (b *bundler) setup(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsAbsent}, loadAbsent)
 }
 
-// resolve resolves an import specifier to a module.
 func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 	if args.Namespace == "file" || args.Namespace == "" { // the import in the generated entryCode
 		return api.OnResolveResult{Path: b.entry.Name, Namespace: nsUser}, nil

@@ -60,7 +60,8 @@ type Script struct {
 	ESModule bool
 	// Unexported lists the variables that have the same name as a hook but are not exported. The key is the hook name.
 	Unexported map[string]Unexported
-	// Helpers lists the internal methods that happen to have the same name as a hook. The key is the hook name.
+	// Helpers lists the methods that have a hook's name but are called by their own class or object, so they are
+	// probably not meant as hooks. The key is the hook name.
 	Helpers map[string]Helper
 	// Findings are the lint results for the code that remains after tree shaking. [Script.Lint] covers the whole
 	// source.

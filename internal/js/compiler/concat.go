@@ -14,8 +14,9 @@ import (
 // that checks the length of a concatenated string and returns the string.
 const concatParam = runtimeParam + "concat"
 
-// shortLiteral is the maximum length of a string literal that can be appended without a check. Such a string is no
-// larger than its rope node, and the heap limit already counts the nodes.
+// shortLiteral is the maximum length of a string literal that can be appended without a check. Appending such a literal
+// adds no more bytes to the string than goja allocates for the new rope node, so the heap limit already accounts for
+// the growth.
 const shortLiteral = 64
 
 // guardConcatenation wraps + and += expressions in a call of the length check named by concatParam. It reports whether

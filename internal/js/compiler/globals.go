@@ -140,7 +140,8 @@ func (g *globals) declareKeys(e ast.Expression) {
 	}
 }
 
-// locate returns the source position of m. It returns false if the global exists or m is in a third-party package.
+// locate returns the source position of m. It returns false if m needs no warning: the bundle or the runtime defines
+// the name, or m is in a third-party package.
 func (g *globals) locate(m mention) (Reference, bool) {
 	if g.known[m.name] || g.exists(m.name) {
 		return Reference{}, false
@@ -150,8 +151,8 @@ func (g *globals) locate(m mention) (Reference, bool) {
 }
 
 // unguarded returns the first use of each missing global that is not guarded by a feature test, such as typeof x. A
-// test for x guards x in the whole file, because the result may be stored in a variable. It also guards every other
-// global in the code that is conditional on the test.
+// test for x guards every use of x in the same file, because the test's result may be stored in a variable. Within a
+// branch that depends on the test, all other globals count as guarded too.
 func (g *globals) unguarded(limit int) (found []Reference) {
 	tested := map[Reference]bool{}
 	var tests []file.Idx

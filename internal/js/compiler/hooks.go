@@ -24,12 +24,13 @@ type Unexported struct {
 	Bundled bool
 }
 
-// Helper describes a method that has the same name as a hook. Its own class or object calls it, which suggests that it
-// is an internal helper.
+// Helper describes a method that has the same name as a hook. The class or object that defines the method also calls
+// it, which suggests an internal helper rather than a hook.
 type Helper struct {
 	// Position is where the class or object is defined. It is empty for a definition in a third-party package.
 	Position string
-	// InLiteral is true if some object literal also has a method of this name and does not call that method itself.
+	// InLiteral is true if a separate object literal defines a method of this name without calling it. That method may
+	// be the real hook.
 	InLiteral bool
 }
 
@@ -96,13 +97,15 @@ func (f *hookFinder) isOwn(at file.Idx) bool {
 	if name != f.own || !f.original.mapped {
 		return name == f.own
 	}
-	// f.own is the last file of a prebundled module. If the entry file contains only re-exports, that is a different
-	// file, so check the name as well.
+	// The entry module is itself a bundle, and f.own is the last file in that bundle. This is normally the author's
+	// entry file. But an entry file with only re-exports leaves no code in the bundle, and f.own is then an imported
+	// file, so compare with the original file's name as well.
 	return !strings.Contains(name, packagesDir) && (f.original.file == "" || path.Base(name) == path.Base(f.original.file))
 }
 
-// helper reports whether a class or object calls its own member of the given name. It reports false if the author's
-// code also defines that member in another class or by assignment.
+// helper reports whether a class or object calls its own method of the given name. It reports false if the author's
+// code also defines a method of that name in another class or by assignment, and does not call it there: that
+// definition may be the real hook.
 func (f *hookFinder) helper(name string) (h Helper, ok bool) {
 	reads := slices.Sorted(slices.Values(f.selfReads[name]))
 	for _, owner := range f.owners[name] {

@@ -25,7 +25,7 @@ type hookFinder struct {
 
 	exported, declared map[string]ast.Expression // the objects that the bundle passes to the runtime
 	own                string                    // name of the entry module's source file
-	generated          span                      // the most recent range of generated code, which is skipped
+	generated          span                      // the latest range of generated code; names in it are ignored
 	ignored            map[ast.Expression]bool   // references that do not count as uses, as in typeof x
 
 	definitions map[string][]span // where each variable or global is defined
@@ -33,10 +33,10 @@ type hookFinder struct {
 	imports     map[string][]file.Idx // positions of x.name, the form that esbuild gives to CommonJS imports
 
 	classes   []span                    // the classes that enclose the current node
-	owners    map[string][]span         // the classes and objects that define a member
+	owners    map[string][]span         // by member name, the classes and objects that define it
 	literals  map[span]bool             // the owners that are object literals
 	selfReads map[string][]file.Idx     // positions of this.name expressions, by name
-	assigned  map[unistring.String]span // the latest assignment to a member
+	assigned  map[unistring.String]span // by member name, the latest assignment to it
 	objects   map[unistring.String]span // the object literal that a variable holds
 }
 

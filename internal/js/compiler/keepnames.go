@@ -14,8 +14,8 @@ import (
 //	__name(a2, "a");
 //	var b = __name(() => {}, "b"), C = class { static { __name(this, "C"); } };
 //
-// Only the first of these calls has any effect. Setting a name costs time whenever a function is created, so redundant
-// calls are removed, as is __name itself if no call is left.
+// Only the first of these calls is needed, because JavaScript infers the names of b and C. A call costs time whenever
+// its function is created, so keepNames removes the redundant calls. If none remains, it also removes __name itself.
 
 // nameHelpers holds the __name functions of a program. There can be several, because a module may itself be an esbuild
 // bundle.

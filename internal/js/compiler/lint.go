@@ -22,7 +22,7 @@ type Findings struct {
 	Patterns []string
 }
 
-// Lint returns the findings for all of src. This includes exports that tree shaking removed from p, because other
+// Lint returns the findings for all of src. It also checks the exports that tree shaking removed from p, because other
 // modules may import them. If there are such exports, Lint bundles src again. p must have been compiled from src alone.
 func (p *Script) Lint(src Source, o Options) Findings {
 	p.linting.Do(func() {

@@ -19,7 +19,8 @@ func positionEmptyLoops(program *ast.Program) {
 	})
 }
 
-// positionEmptyLoop gives an empty loop a body that reads a variable at the position of the loop.
+// positionEmptyLoop changes a loop that has an empty body and a constant or missing test. The new body is the
+// expression "undefined" at the loop's position, which gives goja a position to record.
 func positionEmptyLoop(test ast.Expression, body *ast.Statement, loop ast.Node) {
 	switch test.(type) {
 	case nil, *ast.BooleanLiteral, *ast.NumberLiteral:

@@ -16,12 +16,13 @@ type importSite struct{ file, text string }
 
 // notFound handles an import that matches no module. Such an import is an error, except for an import() or require()
 // whose failure the code catches. Only esbuild can tell whether the failure is caught, so the first build leaves these
-// calls to esbuild. If that build succeeds, a second build resolves them to modules that throw.
+// calls unresolved, and esbuild rejects the uncaught ones. If that build succeeds, a second build (b.absent) resolves
+// the calls to modules that throw.
 func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	message := b.notFoundMessage(args.Path, args.Importer)
 	call := args.Kind == api.ResolveJSDynamicImport || args.Kind == api.ResolveJSRequireCall
-	// It is safe to leave a path to esbuild, which reads no files without a resolve directory. URLs must be rejected
-	// here, because esbuild would accept them, including data: URLs.
+	// A file path can safely fall through to esbuild's own resolver, which reads no files if args.ResolveDir is empty.
+	// URLs must be rejected here, because that resolver would accept them, including data: URLs.
 	url := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
 	switch {
 	case !call || url || reserved(args.Path) || args.ResolveDir != "":
@@ -45,7 +46,6 @@ func loadAbsent(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, err
 }
 
-// notFoundMessage explains an unresolved import.
 func (b *bundler) notFoundMessage(spec, importer string) string {
 	msg := fmt.Sprintf("module %q not found", spec)
 	if name := relativeName(spec, importer); name != "" {

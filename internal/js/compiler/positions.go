@@ -46,7 +46,7 @@ func FindName(src Source, name string) (line, column int) {
 	return at.Line, at.Column
 }
 
-// superCall matches super() calls, with false positives in comments.
+// superCall matches super() calls. It also matches the same text in comments and strings.
 var superCall = regexp.MustCompile(`super\s*\(`)
 
 // superCalls returns the positions of a module's super calls in goja's format: columns count UTF-16 code units.

@@ -11,14 +11,14 @@ const (
 	maxNesting = 500       // nested brackets
 	maxChain   = 10000     // operators, calls, members or commas in one expression
 	maxArrows  = 200       // a => b => c => …, or class extends class extends …
-	maxDeep    = 20000     // all of these combined, at any one position
+	maxDeep    = 20000     // operators, arrows and else branches, summed over all open brackets
 	maxSquares = 100000000 // sum of the squared chain lengths; takes about a second to parse
 	maxCubes   = 500000000 // sum of the cubed lengths of arrow chains; takes about a second to parse
 	maxForks   = 16        // alternative tokenizations, caused by slashes that may be a division or a regular expression
 	maxGroups  = 200       // nested groups in a regular expression
 )
 
-// Precheck rejects a source that would exhaust the stack or the time of a parser. It runs in linear time.
+// Precheck rejects a source that would overflow a parser's stack or take too long to parse. It runs in linear time.
 func Precheck(src Source) error {
 	if len(src.Code) > MaxSource {
 		return src.errorAt(TooLarge, 0, fmt.Sprintf("source is %d bytes, at most %d are allowed", len(src.Code), MaxSource))

@@ -75,8 +75,8 @@ type enclosing struct {
 	function string   // the top-level function, or ""
 	nested   int      // bracket depth of a nested function with its own this binding, or 0
 	previous string   // text of the previous token
-	heads    []string // the tokens before the open parentheses
-	head     string   // the token before the parentheses that were closed last
+	heads    []string // for each unclosed "(", the token before it
+	head     string   // the token before the most recently closed "(...)", such as "if"
 }
 
 // follow updates the state for the scanner's current token. It records in thisFree which top-level functions do not use

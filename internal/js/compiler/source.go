@@ -27,8 +27,8 @@ func (l Lang) String() string {
 	return "typescript"
 }
 
-// Source is one module: its name, language and code. This package does not modify a Source, and the caller must not
-// while it is in use.
+// Source is one module: its name, language and code. This package never modifies a Source. The caller must not modify
+// it while it is in use.
 type Source struct {
 	// Name is the name by which other modules import this module, for example "auth", "lib/util" or "auth.ts".
 	Name string

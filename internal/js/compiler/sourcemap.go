@@ -46,8 +46,9 @@ func dropRepeats(mappings string) string {
 	return strings.Join(lines, ";")
 }
 
-// shiftColumns adds one to all generated and original columns. Columns are delta-encoded: the generated one resets on
-// each line, and the original one carries through the whole map.
+// shiftColumns adds one to all generated and original columns. Each column is stored relative to the previous one, so
+// only the first in a sequence must change. Generated columns start a new sequence on each line, whereas original
+// columns form one sequence for the whole map.
 func shiftColumns(mappings string) (string, error) {
 	var b strings.Builder
 	b.Grow(len(mappings) + len(mappings)/8)

@@ -123,8 +123,8 @@ func isStrict(module *ast.ObjectLiteral) bool {
 	return ok && directive.Value == "use strict"
 }
 
-// shareVariables moves variables out of fn if any of the given modules uses them. It turns their declarations into
-// assignments, and returns the bindings to declare in the enclosing function.
+// shareVariables moves variables out of fn if any of the given modules uses them. It turns the variables' declarations
+// into assignments, and returns the bindings to declare in the enclosing function.
 func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code string) (shared []*ast.Binding) {
 	words := map[string]bool{}
 	for _, m := range modules {

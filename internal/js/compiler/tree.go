@@ -109,7 +109,7 @@ func eachBound(target ast.Node, f func(*ast.Identifier)) {
 		if t != nil {
 			f(t)
 		}
-	case *ast.AssignExpression: // with a default value
+	case *ast.AssignExpression: // a destructuring target with a default, as in [a = 1]
 		eachBound(t.Left, f)
 	case *ast.PropertyShort:
 		f(&t.Name)

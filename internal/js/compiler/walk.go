@@ -6,8 +6,9 @@ import (
 	"github.com/dop251/goja/ast"
 )
 
-// walk calls f in pre-order with a pointer to every node except identifiers; f may modify the node. For an
-// expression, f is first called with the *ast.Expression that holds it, so that it can replace the node.
+// walk calls f in pre-order with a pointer to every node except identifiers; f may modify the node. Before visiting an
+// expression, walk also calls f with a pointer to the parent's field (an *ast.Expression), through which f can replace
+// the expression. This extra call is made for identifiers too.
 func walk(program *ast.Program, f func(node any)) { walkAll(f, program.Body) }
 
 type visitor func(node any)
