@@ -40,6 +40,7 @@ func (db *DB) Restore(r io.Reader) error {
 func (db *DB) swap(b *bolt.DB, m meta) {
 	old := db.handle
 	db.hashes.reset(m) // must come first, so that [DB.HashAt] has the hash once the new index is visible
+	db.rewind.reset(m.index)
 	db.mu.Lock()
 	db.handle, db.meta = &handle{bolt: b, drained: make(chan struct{})}, m
 	db.mu.Unlock()

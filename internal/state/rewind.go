@@ -50,6 +50,14 @@ func (db *DB) AllowRewind(until time.Time) {
 	l.until = until
 }
 
+// reset restarts the log at index, because a restore changes values without recording them. It must run before the
+// restored state is visible.
+func (l *rewindLog) reset(index uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.floor, l.entries, l.size = index, nil, 0
+}
+
 // note records the values that p is about to replace. It runs before the transaction commits, so every change that a
 // reader can see is already recorded.
 func (l *rewindLog) note(index uint64, p *plan) {

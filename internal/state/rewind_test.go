@@ -1,6 +1,7 @@
 package state_test
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -53,6 +54,16 @@ func TestRewind(t *testing.T) {
 		if got := at(index); !strings.Contains(got, want) {
 			t.Errorf("at %d: %s, want %s", index, got, want)
 		}
+	}
+	var snapshot bytes.Buffer
+	if _, err := db.Snapshot(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Restore(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	if put(doc("four")); at(second) != "unknown" || !strings.Contains(at(third), "three") {
+		t.Errorf("before a restore: %s, want unknown; at the restore: %s, want three", at(second), at(third))
 	}
 	var last uint64
 	for i := range 80 { // more than it keeps
