@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
@@ -20,6 +21,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if d.files, err = disk.OpenLog(d.cfg.dir()); err != nil {
 		return err
 	}
+	d.removeLeftovers()
 	d.logs, d.stable = d.files, d.files
 	d.retrying = d.newRetryingStore(d.stop)
 	if d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger)); err != nil {
@@ -67,6 +69,21 @@ func (d *data) openFiles(c *Cluster) (err error) {
 		return err
 	}
 	return d.replay()
+}
+
+// removeLeftovers deletes the temporary files of a resync or emptyState that a crash interrupted. The caller holds the
+// directory's lock.
+func (d *data) removeLeftovers() {
+	temporary := regexp.MustCompile(`^(resync|empty)-\d+$`)
+	entries, err := os.ReadDir(d.cfg.Dir)
+	for _, entry := range entries {
+		if temporary.MatchString(entry.Name()) {
+			err = errors.Join(err, os.RemoveAll(d.cfg.path(entry.Name())))
+		}
+	}
+	if err != nil {
+		d.log().Warn("failed to delete temporary files in the data directory", zap.Error(err))
+	}
 }
 
 // openMemory opens a store without persistence.

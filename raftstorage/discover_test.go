@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/raft"
 )
 
 // book is a resolver with fixed answers.
@@ -98,3 +100,31 @@ func errorText(err error) string {
 	}
 	return err.Error()
 }
+
+// An unreachable server counts toward the size of the join list, unless its address came from a DNS lookup.
+func TestCountListed(t *testing.T) {
+	ms := &membership{host: idleHost{}}
+	dns := book{hosts: map[string][]string{"pods": {"192.0.2.1", "192.0.2.2"}}}
+	for list, want := range map[string]int{
+		"a:7373 b:7000":   3,
+		"a b [::1]":       4,
+		"a a:7373":        2,
+		"a dns://pods:80": 2,
+	} {
+		c := &Cluster{Join: strings.Fields(list)}
+		addresses, err := resolveJoin(t.Context(), dns, c.Join)
+		if err != nil {
+			t.Fatal(err)
+		}
+		errs := slices.Repeat([]error{errors.New("unreachable")}, len(addresses))
+		if got := ms.countListed(c, addresses, make([]nodeInfo, len(addresses)), errs); got != want {
+			t.Errorf("join %s: %d servers, want %d", list, got, want)
+		}
+	}
+}
+
+// idleHost is a server that has not started raft.
+type idleHost struct{ host }
+
+func (idleHost) id() raft.ServerID  { return "self" }
+func (idleHost) running() *raftNode { return nil }

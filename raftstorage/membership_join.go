@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -140,13 +141,19 @@ func (ms *membership) seek(ctx context.Context) string {
 // countListed estimates the number of servers in the join list, including this one. Unresponsive addresses that came
 // from a DNS lookup are skipped, because they may belong to a server that is already counted.
 func (ms *membership) countListed(c *Cluster, addresses []string, infos []nodeInfo, errs []error) int {
+	literal := map[string]bool{}
+	for _, text := range c.Join {
+		if entry, err := parseJoin(text); err == nil && entry.scheme == "" {
+			literal[net.JoinHostPort(entry.host, entry.port)] = true
+		}
+	}
 	servers := map[string]bool{string(ms.id()): true}
 	for i, address := range addresses {
 		switch {
 		case address == ms.advertised():
 		case errs[i] == nil:
 			servers[infos[i].ID] = true
-		case slices.Contains(c.Join, address):
+		case literal[address]:
 			servers[address] = true
 		}
 	}

@@ -200,3 +200,31 @@ func TestPermissions(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOpenRemovesLeftovers(t *testing.T) {
+	dir := t.TempDir()
+	kept := map[string]bool{"resync-123": false, "empty-456/state.db": false, "resync-notes": true, "empty-1.bak/state.db": true}
+	for name := range kept {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	start(t, Config{Dir: dir})
+	for name, want := range kept {
+		if _, err := os.Stat(filepath.Join(dir, name)); (err == nil) != want {
+			t.Errorf("%s: kept is %t, want %t", name, err == nil, want)
+		}
+	}
+}
+
+// The word "timeout" in a path does not make an error a lock conflict.
+func TestOpenErrorIgnoresPath(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "timeout")
+	if err := errors.Join(os.Mkdir(dir, 0o700), os.Symlink("missing/log", filepath.Join(dir, disk.LogFile))); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := disk.OpenLog(disk.Dir{Path: dir}); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("got %v, want the error for the dangling link", err)
+	}
+}

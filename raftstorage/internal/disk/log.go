@@ -11,6 +11,7 @@ import (
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	bolt "go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
@@ -117,7 +118,7 @@ func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
 }
 
 // isTimeout reports whether err means that another process holds the database lock.
-func isTimeout(err error) bool { return err != nil && strings.Contains(err.Error(), "timeout") }
+func isTimeout(err error) bool { return errors.Is(err, bolterrors.ErrTimeout) }
 
 // checkLog checks raft.db for corruption before the file is opened for writing. It holds a shared file lock during the
 // check, so that writes by another process are not mistaken for damage.
