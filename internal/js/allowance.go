@@ -14,8 +14,8 @@ const (
 	bytesPerCPU = 16 << 10
 	// heapPerByte is the increase in a call's heap limit for each byte of a large body.
 	heapPerByte = 64
-	// spareHeapPerByte is used instead of heapPerByte while the process has memory to spare. The value is large enough
-	// for a script to copy a parsed body that consists of tiny objects.
+	// spareHeapPerByte replaces heapPerByte while the heap is below half of Go's memory limit; see spareHeap. The value
+	// is large enough for a script to copy a parsed body that consists of tiny objects.
 	spareHeapPerByte = 384
 	// chunksPerCPU scales the CPU limit with the length of a stream. A call gets one extra Limits.CPU for every
 	// chunksPerCPU chunks, up to maxChunks chunks.
@@ -66,8 +66,8 @@ func (s *slot) allow(size int64) {
 	}
 }
 
-// CountBody raises the call's count of buffered body bytes to at least size. Use it for data that reaches the script
-// without being read as a body.
+// CountBody raises the call's count of buffered body bytes to at least size, and with it the call's CPU and heap
+// limits. Use it for input that bypasses [Bodies.Reader], such as text that a script assembled from a stream.
 func CountBody(vm *VM, size int) {
 	if b := vm.BodiesFor(int64(size)); b != nil {
 		if more := int64(size) - b.size.Load(); more > 0 {
@@ -76,8 +76,9 @@ func CountBody(vm *VM, size int) {
 	}
 }
 
-// ChunkReceived restarts the CPU limit after a stream has read size bytes. Normally a wait restarts the limit, but a
-// script never waits if data arrives faster than it is processed. ChunkReceived must be called on the event loop.
+// ChunkReceived resets the CPU time charged to the script after a stream has read size bytes. Normally that time is
+// reset whenever the script waits, but it never waits if data arrives faster than it is processed. ChunkReceived must
+// be called on the event loop.
 func ChunkReceived(vm *VM, size int) {
 	vm.slot.restart()
 	vm.slot.chunks.Store(int64(size / bytesPerChunk))

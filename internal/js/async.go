@@ -27,9 +27,9 @@ func Async[T any](vm *VM, work func(context.Context) (T, error), convert func(*V
 	return p
 }
 
-// Cancelable is like [Async], but for work that the script can cancel. To cancel, the caller stops the work and calls
-// the returned function. The VM can then be reused even if the call ends before work returns. Passing a non-nil reason
-// also rejects the promise immediately.
+// Cancelable is like [Async], but for work that the script can cancel. The caller must stop the work itself and then
+// call canceled, which lets the pool reuse the VM even if the hook ends before work returns. If reason is not nil,
+// canceled also rejects the promise with it immediately.
 func Cancelable[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) (_ goja.Value, canceled func(reason goja.Value)) {
 	p, resolve, reject := vm.NewPromise()
 	if vm.loop.pending >= maxAsync {
@@ -106,7 +106,7 @@ func (vm *VM) Blocking(fn func()) {
 	before := vm.slot.dog.ticks.Load()
 	defer func() {
 		if vm.slot.dog.ticks.Load()-before > 1 {
-			vm.slot.enter() // fn blocked for more than one tick, so restart the CPU limit
+			vm.slot.enter() // fn blocked for more than one watchdog tick, so reset the script's CPU time
 		} else {
 			vm.slot.resume()
 		}
@@ -115,7 +115,7 @@ func (vm *VM) Blocking(fn func()) {
 	fn()
 }
 
-// minWork is the smallest size, in bytes, at which Go work is exempt from the CPU limit.
+// minWork is the smallest input size, in bytes, for which [VM.Work] exempts its function from the CPU limit.
 const minWork = 32 << 10
 
 // Work calls fn on this goroutine. fn processes size bytes for the script and must not run JavaScript. If size is 32

@@ -38,13 +38,14 @@ func newAsyncContext(vm *VM) *asyncContext {
 	return &asyncContext{enqueue: func() { then(call) }}
 }
 
-// enter makes v the value of the running script.
+// enter makes v the async context of the running script, and of the promise jobs that are queued from now on.
 func (c *asyncContext) enter(v goja.Value) {
 	c.current = v
 	c.mark(v)
 }
 
-// mark queues a marker, so that jobs queued from now on inherit v.
+// mark makes the promise jobs that are queued from now on inherit the async context v. It queues a marker, a no-op job
+// that carries v, unless the last marker already carries v.
 func (c *asyncContext) mark(v goja.Value) {
 	if c.queued != v {
 		c.queued, c.marking = v, true
@@ -53,7 +54,8 @@ func (c *asyncContext) mark(v goja.Value) {
 	}
 }
 
-// AsyncContext returns the value that the running script has set or inherited, or nil.
+// AsyncContext returns the value set by [VM.SetAsyncContext], or nil. In a timer or promise callback, this is initially
+// the value that was current when the callback was registered.
 func (vm *VM) AsyncContext() goja.Value {
 	if vm.context == nil {
 		return nil
@@ -86,7 +88,8 @@ type callToken struct {
 	marker  bool
 }
 
-// Grab returns the token of the running script.
+// Grab is called by goja when a promise reaction is registered. It returns the *callToken that goja later passes to
+// Resumed.
 func (t *asyncTracker) Grab() any {
 	t.reactions++
 	var value goja.Value

@@ -15,8 +15,8 @@ const (
 	smallBody = 64 << 10
 	// maxQueueWait is the longest time that a call waits for other calls to release a resource.
 	maxQueueWait = 10 * time.Second
-	// maxTurn is the longest time that a call may hold a permit from Engine.turns. Permits expire so that runaway
-	// scripts cannot block the processing of all large bodies.
+	// maxTurn is the longest time that a call may hold one of the permits to process a large body (Engine.turns).
+	// Permits expire so that runaway scripts cannot block the processing of all large bodies.
 	maxTurn = 5 * time.Second
 )
 
@@ -170,8 +170,8 @@ func (b *Bodies) acquire(s *semaphore.Weighted, n int64, cause error) bool {
 	return s.Acquire(b.ctx, n) == nil
 }
 
-// trim shrinks a full reservation to the bytes actually buffered, if the budget has room for another partial
-// reservation.
+// trim returns unused memory to the budget if b has reserved the whole of Limits.Body (b.isFull) but buffered less. It
+// does nothing if the smaller reservation would raise budget.partial above half of the budget.
 func (b *Bodies) trim() {
 	if !b.lock.TryAcquire(1) { // Add is reserving memory for another body of this call
 		return
@@ -192,8 +192,8 @@ func (b *Bodies) release() {
 	b.budget.bytes.Release(b.reserved)
 }
 
-// admit raises the call's limits in proportion to its buffered bodies. It is called before a script receives the result
-// of Go work, while the VM's slot is marked as running.
+// admit raises the call's CPU and heap limits in proportion to its buffered bodies. It is called just before a script
+// receives the result of asynchronous or blocking Go code, between vm.slot.enter and vm.slot.leave.
 //
 // If a large body has grown, admit also waits for a permit from Engine.turns. There is one permit per processor. Parsed
 // bodies are many times larger than their text, so more concurrency would only use more memory. If the call's context

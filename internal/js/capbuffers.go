@@ -7,7 +7,7 @@ import (
 	"github.com/dop251/goja"
 )
 
-// bufferNames lists the constructors that allocate a caller-specified size.
+// bufferNames lists the constructors that allocate as much memory as their argument requests.
 var bufferNames = []string{
 	"ArrayBuffer", "Int8Array", "Uint8Array", "Uint8ClampedArray", "Int16Array", "Uint16Array",
 	"Int32Array", "Uint32Array", "Float16Array", "Float32Array", "Float64Array", "BigInt64Array", "BigUint64Array",

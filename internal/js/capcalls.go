@@ -9,9 +9,9 @@ import (
 // maxArguments is the maximum length of an argument list that is passed as an array.
 const maxArguments = 1_000_000
 
-// arrayMethods lists the array methods that loop up to the receiver's length property. If the receiver is not an array,
-// its length must be checked first. Real arrays need no check, because the loop can be interrupted at each missing
-// element.
+// arrayMethods lists the array methods that loop up to the receiver's length property. On an array-like object, this
+// loop cannot be interrupted, so the length must be checked first. Real arrays need no check: a huge array is sparse,
+// and reading a missing element checks for an interrupt (see lazyBuiltins.Get).
 var arrayMethods = map[string]bool{
 	"concat": true, "copyWithin": true, "every": true, "fill": true, "filter": true, "find": true, "findIndex": true,
 	"findLast": true, "findLastIndex": true, "flatMap": true, "forEach": true, "includes": true, "indexOf": true,
@@ -75,7 +75,7 @@ func newProxy(vm *VM) goja.Value {
 	return vm.builtin("Proxy")
 }
 
-// capPrototypes adds checkPrototype to the setter of __proto__.
+// capPrototypes makes assignments to __proto__ reject prototype cycles that pass through a proxy; see checkPrototype.
 func (vm *VM) capPrototypes() error {
 	object := vm.builtin("Object")
 	proto := object.Get("prototype").(*goja.Object)

@@ -40,8 +40,9 @@ func (vm *VM) watchArrayIterators() {
 	}
 }
 
-// checkKeys makes array iterators interruptible if Array.prototype.keys may yield many keys. The usual interrupt check
-// at array holes does not apply, because this iterator never reads the elements.
+// checkKeys runs before Array.prototype.keys, and makes array iterators interruptible if the receiver may be long.
+// Other loops over a sparse array check for an interrupt when they read a missing element, but the keys iterator never
+// reads elements.
 func (vm *VM) checkKeys(_ string, call *goja.FunctionCall) {
 	if obj, ok := call.This.(*goja.Object); !ok || !isPlainArray(obj) || obj.Get("length").ToInteger() > shortIteration {
 		vm.watchArrayIterators()

@@ -18,7 +18,7 @@ type clocks struct {
 	real       time.Duration // wall time since epoch
 	cpu        time.Duration // CPU time that the process has used
 	processors int           // GOMAXPROCS
-	wanted     int           // running and runnable goroutines, excluding the watchdog's
+	wanted     int           // goroutines that are running or waiting for a processor, excluding the watchdog's
 	roundDone  bool          // whether a scheduler round has completed; see watchdog.queue
 }
 

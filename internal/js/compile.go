@@ -31,7 +31,7 @@ type Program struct {
 	entry     string
 	entryFile string
 	mask      uint32
-	firstRun  bool     // true until the first run has read the data export and collected warnings
+	firstRun  bool     // true until Engine.tryVM has run the top-level code to set mask, warnings and data
 	warnings  []string // warnings about how the module defines its hooks
 	data      []byte   // JSON of the export that Options.Data names, or nil
 	regexes   *sharedRegexes
@@ -115,8 +115,8 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 	return p, err
 }
 
-// tryVM runs p for the first time, and records its hooks and data export in p. It adds a source position to a
-// NotFunction error.
+// tryVM runs the top-level code of p on a temporary VM, and records in p the hooks and the data that the module
+// exports. If a hook is not a function, the error gives the position of its name in entry.
 func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source) (*VM, error) {
 	vm, err := e.newVM(ctx, p, lim, nil)
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Kind == NotFunction {

@@ -43,7 +43,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			_ = vm.method(proto, name, 0, localePolyfill.method(vm, name))
 		}
 		if start, end := time.Unix(0, 0).In(zone).ZoneBounds(); start.IsZero() && end.IsZero() {
-			return class // goja's setters are correct for a zone whose UTC offset never changes
+			return class // Date's built-in setHours etc. are correct if the zone's UTC offset never changes
 		}
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
 			set := native(made.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})

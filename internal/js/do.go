@@ -2,9 +2,9 @@ package js
 
 import "errors"
 
-// Do calls fn as part of the call and under its limits. fn is Go code that may call into the script, such as a
-// conversion that runs toString or toJSON. Call Do between Wait and End. It returns fn's error, or an *Error if the
-// script throws or exceeds a limit.
+// Do calls fn under the CPU, heap and time limits of r. fn is Go code that may call into the script, such as a
+// conversion that runs toString or toJSON. Call Do between [Run.Wait] and [Run.End]. It returns fn's error, or an
+// *Error if the script throws or exceeds a limit.
 func (r *Run) Do(fn func() error) error {
 	vm := r.vm
 	if vm.dead {

@@ -39,8 +39,9 @@ type Options struct {
 	Hooks []string
 	// Aliases map names in Hooks to alternative names. An alias is used only if the hook itself is absent.
 	Aliases map[string]string
-	// Members maps a hook name to a method of the default export that can serve as that hook. The method is used only
-	// if the module defines neither the hook nor its alias. See [VM.Member].
+	// Members maps a hook name to a method of the default export that can serve as that hook, such as fetch in "export
+	// default { fetch }". The method is used only if the module defines neither the hook nor its alias. See
+	// [VM.Member].
 	Members map[string]string
 	// Lenient lists the hooks that are ignored if their value is not a function. For other hooks, such a value is an
 	// error.
@@ -84,7 +85,7 @@ type Engine struct {
 
 	vms   atomic.Int64 // number of live VMs
 	vmMax atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
-	lent  atomic.Int64 // VMs that are borrowed or reserved
+	lent  atomic.Int64 // sum of share.lent over all pools: VMs that callers hold or are about to get
 
 	budgets sync.Map            // maps a capacity and a body limit to their *budget
 	turns   *semaphore.Weighted // permits to process a large body, one per processor

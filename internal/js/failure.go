@@ -52,7 +52,8 @@ func (vm *VM) panicFailure(x any) *Error {
 	return vm.failure(err, Throw)
 }
 
-// failure converts an error from goja to an *Error, and marks the VM dead if it cannot safely run again.
+// failure converts an error from goja to an *Error. An exception gets the given kind. After an interrupt, a stack
+// overflow or a Go panic, failure also sets vm.dead, because the VM cannot safely run again.
 func (vm *VM) failure(err error, kind Kind) *Error {
 	var (
 		own         *Error
@@ -88,7 +89,7 @@ func (vm *VM) failure(err error, kind Kind) *Error {
 	return &Error{Kind: kind, Message: err.Error(), Err: err}
 }
 
-// interrupted marks the VM dead and returns the error for an interrupt of the given kind.
+// interrupted returns the error for an interrupt of the given kind. It sets vm.dead, so that the VM is not reused.
 func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
 	vm.dead = true
 	e := &Error{Kind: kind}
@@ -154,7 +155,8 @@ func contextError(ctx context.Context) *Error {
 	return &Error{Kind: Cancelled, Message: "canceled by the caller", Err: context.Cause(ctx)}
 }
 
-// rejection is goja's promise rejection tracker.
+// rejection keeps vm.rejected up to date. goja calls it when p is rejected without a handler, and again if a handler is
+// added later.
 func (vm *VM) rejection(p *goja.Promise, op goja.PromiseRejectionOperation) {
 	if op == goja.PromiseRejectionReject {
 		vm.rejected = append(vm.rejected, p)
@@ -170,8 +172,8 @@ func (vm *VM) handled(p *goja.Promise) {
 	}
 }
 
-// Unhandled returns the first ten unhandled promise rejections of this call. End logs any that were not retrieved this
-// way.
+// Unhandled returns up to ten unhandled promise rejections of this call, and clears the list. [Run.End] logs the
+// rejections that are still listed when the call ends.
 func (r *Run) Unhandled() []*Error {
 	vm := r.vm
 	if len(vm.rejected) == 0 {

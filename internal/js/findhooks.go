@@ -39,8 +39,9 @@ func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 		if v == nil {
 			continue
 		}
-		// Warn that this hook takes precedence over a method of the default export. Skip the warning if the module used
-		// the stub of an unresolved import, because a stub appears to have every method.
+		// If the default export also has a method for this hook, such as fetch, warn that the method is ignored. Skip
+		// the warning if the module used a placeholder for an unresolved import (see Engine.Check), because a
+		// placeholder appears to have every method.
 		if b.member(h) != nil && !b.touched() {
 			b.warn("", "%s is the hook, so the gateway does not call %s of the default export; rename %[1]s if it should", name, h.member)
 		}
@@ -87,12 +88,13 @@ func (b *bundleArg) find(name string) (v goja.Value, this *goja.Object) {
 	return present(objectAt(objectAt(b.obj, "declared"), "exports"), name), nil
 }
 
-// isHelper reports whether the named member of the default export is an internal method of a Worker, and therefore not
-// a hook. An example is the errorHandler of a Hono application.
+// isHelper reports whether the default export's method with this name only happens to be named like a hook. That is the
+// case if the export is a Worker (an object with a fetch method) that calls the method itself, as a Hono application
+// calls its errorHandler.
 func (b *bundleArg) isHelper(name string) bool {
 	found, helper := b.vm.prog.Helpers[name]
 	for _, h := range b.vm.engine.hooks {
-		// A lenient hook, such as "scheduled", is a Worker handler even if the Worker's fetch method also calls it.
+		// A hook in Options.Lenient, such as "scheduled", remains a hook even if the Worker also calls it itself.
 		helper = helper && !(h.name == name && h.lenient)
 	}
 	helper = helper && b.isWorker()
@@ -160,7 +162,8 @@ func (b *bundleArg) member(h hookName) goja.Value {
 	return present(b.defaultExport(), h.member)
 }
 
-// warn adds a warning to the program during its first run.
+// warn adds a message to [Program.Warnings], without duplicates. It does nothing once the program has been validated,
+// so the VMs that a pool creates later never modify the shared program.
 func (b *bundleArg) warn(position, format string, args ...any) {
 	if p := b.vm.prog; p.firstRun {
 		if text := cmp.Or(position, p.entryFile) + ": " + fmt.Sprintf(format, args...); !slices.Contains(p.warnings, text) {

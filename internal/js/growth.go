@@ -29,8 +29,8 @@ func (g *growth) observe(heap heapSize, running int) {
 	g.largest = min(g.largest, g.own)
 }
 
-// forgive resets the call's charge to zero, so that only growth after the given heap reading is charged to it. The
-// earlier growth still counts as memory pressure in [growth.verdict].
+// forgive resets the heap growth charged to the call, so that only growth after the given reading counts against its
+// limit. The total growth (g.peak - g.base), from which [growth.verdict] detects memory pressure, is kept.
 func (g *growth) forgive(heap heapSize) {
 	g.observe(heap, 0)
 	g.own, g.largest = 0, 0

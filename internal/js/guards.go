@@ -71,8 +71,8 @@ var builtinLimits = map[string][]builtinLimit{
 		checked((*VM).checkKeys, "keys"),
 		checked((*VM).checkConcat, "concat"),
 		checked((*VM).checkElements, "fill", "map", "sort", "toSorted", "toReversed", "toSpliced", "with"),
-		// Check the length only for array-like objects. On a real array, these methods can be interrupted at each
-		// missing element.
+		// Check the length only for array-like objects. On a huge sparse array, these methods can be interrupted,
+		// because reading a missing element calls lazyBuiltins.Get.
 		checked(func(vm *VM, name string, call *goja.FunctionCall) {
 			if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
 				vm.capLength(name, obj)
@@ -101,8 +101,9 @@ var builtinLimits = map[string][]builtinLimit{
 	"String": checked((*VM).checkRaw, "raw"),
 }
 
-// installBuiltinLimits sets up builtinLimits when the VM is created. This cannot be deferred until a script looks up a
-// global such as Array. Scripts can also reach these objects through constructor properties or caught errors.
+// installBuiltinLimits sets up builtinLimits when the VM is created. It cannot wait until a script looks up a global
+// such as Array, because a script can reach the same objects without that lookup, for example as [].constructor or
+// through a caught error.
 func (vm *VM) installBuiltinLimits() error {
 	str, array, object := vm.rt.ToValue("").ToObject(vm.rt).Prototype(), vm.rt.NewArray().Prototype(), vm.rt.NewObject().Prototype()
 	failure, _ := vm.builtin("Error").Get("prototype").(*goja.Object)

@@ -50,7 +50,8 @@ func (vm *VM) reflect(name string, args ...goja.Value) goja.Value {
 }
 
 func newInstanceTraps(vm *VM) any {
-	// first returns the object at which a property lookup begins.
+	// first returns the object at which a property lookup begins: the one that holds the properties added by scripts,
+	// which inherits from target, or target itself if none were added.
 	first := func(target *goja.Object) *goja.Object {
 		if own := instanceOf(target).own; own != nil {
 			return own
@@ -143,7 +144,7 @@ func (i *instance) Get(key string) goja.Value {
 	return i.data.Get(key)
 }
 
-// Set implements goja.DynamicObject. Assignments go through the traps instead.
+// Set implements goja.DynamicObject. It always fails, because the proxy traps from newInstanceTraps handle assignments.
 func (i *instance) Set(string, goja.Value) bool { return false }
 
 // Has implements goja.DynamicObject.

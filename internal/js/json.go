@@ -33,7 +33,7 @@ func (vm *VM) ParseJSON(data []byte) (goja.Value, error) {
 // ParseBody is like ParseJSON, but the result may refer to data instead of copying it. The caller must never modify
 // data afterwards.
 func (vm *VM) ParseBody(data []byte) (goja.Value, error) {
-	vm.slot.allow(min(int64(len(data)), smallBody)) // larger bodies were counted when they were read
+	vm.slot.allow(min(int64(len(data)), smallBody)) // raise the CPU limit; for a larger body, VM.admit has done so
 	return vm.parseData(data, lazySize, false)
 }
 
@@ -150,7 +150,8 @@ func (p *jsonParser) member(key string) goja.Value {
 	return p.value()
 }
 
-// ordinary parses a value eagerly. Values nested in it may still be lazy.
+// ordinary parses the next value now, without wrapping it in a lazyJSON proxy. Large arrays and objects nested in it
+// may still be parsed on demand.
 func (p *jsonParser) ordinary() goja.Value {
 	p.vm.checkpoint()
 	switch c := p.peek(); {

@@ -2,9 +2,10 @@ package js
 
 import "github.com/dop251/goja"
 
-// unproxied wraps the named array methods to make them faster on lazy JSON arrays. The methods must not take a
-// callback. A wrapped method runs directly on the proxy's target, which avoids several trap calls per element. If fill
-// is true, the target is populated first. Otherwise the target is used only if it is already populated.
+// unproxied wraps the named array methods to make them faster on arrays that are parsed on demand (see lazyJSON). Such
+// an array is a proxy, so a wrapped method runs directly on the proxy's target, which avoids several trap calls per
+// element. If fill is true, all elements are first parsed into the target. Otherwise the shortcut applies only if that
+// has already happened. The methods must not take a callback, which would receive the target.
 func unproxied(fill bool, names ...string) []builtinLimit {
 	install := func(vm *VM, o *goja.Object, name string) error {
 		fn := o.Get(name).(*goja.Object)

@@ -50,7 +50,7 @@ func (t *digitTable) remember(v goja.Value, literal string) goja.Value {
 	return v
 }
 
-// literal returns the literal that v was parsed from, or "".
+// literal returns the original JSON text that remember recorded for the number v, or "" if there is none.
 func (t *digitTable) literal(v goja.Value) string {
 	if len(t.byBox) == 0 {
 		return ""

@@ -24,9 +24,9 @@ type lazyJSON struct {
 
 	// The following fields are set by [lazyJSON.open]. An entry is an array element or an object member.
 	values   []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
-	elements []uint32         // positions of the input's elements
+	elements []uint32         // offset in src.text of each array element
 	members  []jsonMember     // the input's members in property order, then added ones
-	places   map[string]int32 // index of members by key, if there are many
+	places   map[string]int32 // maps a key to its index in members; nil for small objects
 	unsorted bool             // whether an integer key was added, so that members may be out of order
 	dropped  int              // bytes of text whose entries were replaced or deleted
 	filled   bool
@@ -216,7 +216,8 @@ func (n *lazyJSON) order() []int32 {
 	return append(list, named...)
 }
 
-// fill moves the entries to the target and removes the traps.
+// fill parses all remaining entries into n.target, and releases the source text. It also removes the proxy's traps, so
+// that operations go straight to n.target. Only the Apply trap stays, because lazyOf needs it.
 func (n *lazyJSON) fill() {
 	n.open()
 	n.vm.jsonWork(n.src.free, func() {

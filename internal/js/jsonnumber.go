@@ -83,8 +83,8 @@ func (p *jsonParser) digits(where string) {
 	p.pos = i
 }
 
-// plainNumber converts a literal that numberLiteral reported as plain. It divides the digits by a power of ten. Both
-// operands are exact in a float64, so the result is correctly rounded.
+// plainNumber converts a literal that has no exponent and at most exactDigits digits. It reads the digits as an integer
+// and divides that by a power of ten. Both operands are exact in a float64, so the result is correctly rounded.
 func plainNumber(rt *goja.Runtime, literal string) goja.Value {
 	var n int64
 	decimals := 0

@@ -114,8 +114,9 @@ func (s *jsonScanner) scanContainer(start int) (end int) {
 		return end
 	}
 	s.spans = append(s.spans, span)
-	// Subtract most of a lazy value's size from the size of its container. An eager value counts in full, so that its
-	// container becomes lazy instead.
+	// An array or object that will be parsed on demand counts as only lazyFrom/8 bytes when its parent's size is
+	// compared with lazyFrom. One that must be parsed eagerly counts in full, so that its parent is parsed on demand
+	// instead.
 	if !span.eager {
 		s.deferred = deferred + span.size - s.lazyFrom/8
 	}

@@ -14,7 +14,7 @@ type jsonSpan struct {
 	size   int
 	count  int // number of elements or members
 	quirks jsonQuirks
-	eager  bool // must not be lazy
+	eager  bool // parse into an ordinary array or object despite its size, never into a lazyJSON
 }
 
 // jsonSource is JSON input, or a part of it, together with the spans of its large arrays and objects. The spans let
@@ -23,7 +23,7 @@ type jsonSource struct {
 	text     string
 	spans    []jsonSpan // sorted by start
 	base     int        // where text starts in the original text
-	borrowed bool       // text may change once ParseJSON has returned
+	borrowed bool       // text aliases the slice passed to ParseJSON, which the caller may modify later
 	free     bool       // whether parsing text is exempt from the CPU limit
 }
 

@@ -12,8 +12,8 @@ type jsonState struct {
 	reflector       *reflector
 	prepared        bool // reflector has been initialized, possibly to nil
 
-	stretch int64 // value of slot.number when the granted counter was last reset
-	granted int64 // bytes that grantJSON has counted
+	stretch int64 // slot.number when granted was last reset; that number changes whenever the script waits
+	granted int64 // bytes of JSON that grantJSON has counted since that reset
 }
 
 // recentValue is a string or a number that was parsed recently.
@@ -70,8 +70,8 @@ func (vm *VM) jsonWork(free bool, fn func()) {
 	}
 }
 
-// setWorking turns the exemption from the CPU limit on or off. It replaces [VM.Work] where the exempt code is not a
-// single function call.
+// setWorking(true) stops charging time to the script's CPU limit, and setWorking(false) resumes charging. Use it
+// instead of [VM.Work] where the exempt code is not a single function call.
 func (vm *VM) setWorking(working bool) {
 	if vm.slot.working != working && vm.slot.entered() {
 		vm.slot.leave()

@@ -87,8 +87,9 @@ func (n *lazyJSON) assign(key string, v goja.Value) bool {
 		n.replace(i, v)
 		return true
 	}
-	// Add only an object member or the element just past the end of an array. Leave other array keys to the caller, and
-	// also keys found on a prototype, which may have a setter.
+	// The property is new. Add it here only if n is an object, or if key is the index just past the end of the array.
+	// Otherwise return false, so that lazyJSON.set falls back to Reflect.set. Do the same for an inherited key, which
+	// may have a setter.
 	if n.array && arrayIndex(key) != int64(n.length()) || n.vm.inherits(n.target, key) {
 		return false
 	}
@@ -142,8 +143,9 @@ func (f reflectFunc) call(args ...goja.Value) goja.Value {
 	return f(goja.FunctionCall{This: goja.Undefined(), Arguments: args})
 }
 
-// reflector prepares the VM for lazy JSON values. It returns nil if the script has frozen or removed the required
-// built-ins, in which case all JSON is parsed eagerly.
+// reflector returns the Reflect functions that lazyJSON's proxy traps need. The first call looks them up and installs
+// the check for prototype cycles. It returns nil if the script has frozen or removed the required built-ins, in which
+// case all JSON is parsed eagerly.
 func (vm *VM) reflector() *reflector {
 	s := vm.jsonState()
 	if s.prepared {
@@ -202,8 +204,8 @@ func (vm *VM) lazyOf(obj *goja.Object) (n *lazyJSON) {
 	return n
 }
 
-// IsLazy reports whether obj is an array or object from ParseJSON that is implemented as a proxy. Host code must treat
-// it as an ordinary one.
+// IsLazy reports whether obj is an array or object that ParseJSON parses on demand. Such a value is a proxy, but Go
+// code must treat it as a plain array or object.
 func IsLazy(obj *goja.Object) bool { return lazyTraps(obj) != nil }
 
 // ClassName is like obj.ClassName, but also returns "Array" for a lazy array. Host code that tests for arrays must use

@@ -69,8 +69,9 @@ func (c *lazyBuiltins) Set(string, goja.Value) bool { return false }
 func (c *lazyBuiltins) Delete(string) bool          { return true }
 func (c *lazyBuiltins) Keys() []string              { return nil }
 
-// reveal installs the lazy properties of v, so that reflection sees them as own properties. If key is a string, only
-// that property is installed. Otherwise all are installed, unless v is the global object.
+// reveal defines the built-in methods or globals of v that are normally added on first access, so that functions such
+// as Object.hasOwn see them as own properties. If key is a string, only that property is defined. Otherwise all are
+// defined, except on the global object, which is left unchanged.
 func (vm *VM) reveal(v, key goja.Value) {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -116,7 +117,8 @@ func (vm *VM) revealOwn(proto *goja.Object) error {
 	})
 }
 
-// skipLazyBuiltins wraps getPrototypeOf so that it skips a lazyBuiltins object.
+// skipLazyBuiltins wraps getPrototypeOf so that scripts never see the lazyBuiltins objects that [VM.hide] inserts into
+// prototype chains.
 func (vm *VM) skipLazyBuiltins(o *goja.Object, name string) error {
 	original := native(o.Get(name))
 	return vm.method(o, name, 1, func(call goja.FunctionCall) goja.Value {

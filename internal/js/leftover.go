@@ -18,8 +18,8 @@ const (
 	// maxKeptTimers and maxKeptIntervals bound the number of timers that finished calls may leave on a VM.
 	maxKeptTimers    = 1000
 	maxKeptIntervals = 16
-	// maxRunaways is the number of timers from earlier calls that may exceed a limit during one call. Once it is
-	// reached, all remaining timers from earlier calls are dropped.
+	// maxRunaways is how often one call may recover from a timer that an earlier call left behind and that exceeds the
+	// CPU, stack or heap limit; see Run.survive. After that, the remaining timers of earlier calls are dropped.
 	maxRunaways = 3
 	// maxUnread and unreadWait bound the bytes and the time that an ending call spends on buffering unread bodies.
 	maxUnread  = 1 << 20
@@ -35,8 +35,8 @@ const (
 	warnTimers   = "too many timers outlived their hooks, and their VM was discarded: clear those that are no longer needed"
 )
 
-// SharedScope is implemented by scopes that let timers outlive their call. With any other scope, timers are canceled
-// when the call ends.
+// SharedScope is an optional interface for the scope argument of [VM.Start]. If the scope implements it, pending timers
+// are kept for later calls on the VM. Otherwise they are canceled when the call ends.
 type SharedScope interface {
 	// Shared returns the scope for timers and promise callbacks that an earlier call left behind. [VM.Scope] returns
 	// this value while such code runs.
@@ -46,8 +46,8 @@ type SharedScope interface {
 // betweenCalls is the scope for overdue timers that run on an idle VM, just before the pool hands it out again.
 type betweenCalls struct{ vm *VM }
 
-// Shared marks the VM to be discarded. It is called when a timer needs the current request, but no request is in
-// progress. The script will get an error that would not occur on a new VM, and might cache that error.
+// Shared returns nil and marks the VM to be discarded. It is called when a timer asks for the current request while
+// there is none. The script then gets an error, which it might cache in a module variable and return to later requests.
 func (b betweenCalls) Shared() any {
 	b.vm.retired = true
 	return nil
@@ -124,7 +124,8 @@ func (r *Run) handOver() {
 	l, timers := &vm.loop, &vm.loop.timers
 	switch {
 	case vm.share == nil:
-		// The VM is still loading. Do not retire it: the top-level code would leave the same work on a new VM.
+		// No route has borrowed the VM yet, so this call ran the top-level code. Keep the VM, because that code would
+		// leave the same unfinished work on a replacement.
 	case vm.dead, !r.done, vm.own != nil && vm.own.Err() != nil:
 		vm.retired = true
 	case l.busy():
@@ -161,7 +162,8 @@ func (r *Run) handOver() {
 	}
 }
 
-// excessive reports whether q has too many timers to keep, or may retain more than maxHeld bytes of bodies.
+// excessive reports whether q has too many timers to keep for later calls, or whether their callbacks may keep more
+// than maxHeld bytes of bodies in memory.
 func (q timerQueue) excessive(maxHeld int64) bool {
 	intervals := 0
 	for i := range q {

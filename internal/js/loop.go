@@ -20,9 +20,9 @@ type loop struct {
 	// The remaining fields are used only by the VM's goroutine.
 	batch    []completion // completions taken from queue
 	head     int          // index in batch of the next completion to run
-	pending  int          // number of completions that are reserved but have not run
-	waived   int          // number of pending completions that the call need not wait for
-	reserved bool         // whether this call has reserved a completion
+	pending  int          // operations registered with VM.Pending whose completion has not run
+	waived   int          // pending operations that may outlive the call without preventing reuse of the VM
+	reserved bool         // whether VM.Pending was used during this call
 	timers   timers
 }
 
@@ -66,9 +66,9 @@ func Subscribe(vm *VM) (settle func(fn func())) {
 	return settle
 }
 
-// waivable is like [VM.Pending], but also returns a waive function. After waive is called, the operation no longer
-// counts as unfinished work. waive returns false if the operation has already completed or been waived, or if the call
-// has ended.
+// waivable is like [VM.Pending], but also returns a waive function. After waive is called, the pool may reuse the VM
+// even if the call ends before the operation does. waive returns false if the operation has already completed or been
+// waived, or if the call has ended.
 func (vm *VM) waivable() (settle func(fn func()), waive func() bool) {
 	l, pending, epoch, needed := &vm.loop, vm.Pending(), vm.loop.epoch, true
 	settle = func(fn func()) {
@@ -90,11 +90,12 @@ func (vm *VM) waivable() (settle func(fn func()), waive func() bool) {
 	}
 }
 
-// busy reports whether any operation is pending, not counting those that were waived; see [VM.waivable].
+// busy reports whether an asynchronous operation is pending, other than canceled ones and those from [Subscribe].
 func (l *loop) busy() bool { return l.pending > l.waived }
 
-// nextTimers returns the queue that holds the next timer to run. Timers of earlier calls are skipped while the current
-// call waits for an operation. Otherwise they run, because the current call may be waiting for one of them.
+// nextTimers returns the queue that holds the next timer to run: timers.list for the current call, or timers.kept for
+// earlier calls. timers.kept is skipped while the current call has an asynchronous operation pending. At other times
+// its timers must run, because the call may be awaiting a promise that one of them resolves.
 func (l *loop) nextTimers() *timerQueue {
 	t := &l.timers
 	if len(t.kept) > 0 && !l.busy() && (len(t.list) == 0 || !t.kept[0].due.After(t.list[0].due)) {
@@ -123,7 +124,7 @@ func (l *loop) next(vm *VM) bool {
 	if !q.due() {
 		return false
 	}
-	if q == &l.timers.kept { // an earlier call's timer has its own CPU limit
+	if q == &l.timers.kept { // do not charge the CPU time of an earlier call's timer to this call
 		vm.slot.restart()
 		defer vm.slot.restart()
 	}
@@ -147,7 +148,7 @@ func (l *loop) ready() bool {
 // outstanding reports whether any operation or timer is still pending.
 func (l *loop) outstanding() bool { return l.pending > 0 || len(*l.nextTimers()) > 0 }
 
-// wait blocks until something has become ready or ctx is done.
+// wait blocks until an asynchronous operation finishes, the next timer is due, or ctx is done.
 func (l *loop) wait(ctx context.Context) {
 	var due <-chan time.Time
 	if q := *l.nextTimers(); len(q) > 0 {
@@ -164,7 +165,7 @@ func (l *loop) wait(ctx context.Context) {
 func (l *loop) reset() {
 	l.timers.reset()
 	if !l.reserved {
-		return // no completion can be in flight
+		return // the call started no asynchronous operation, so there is nothing to drop
 	}
 	l.mu.Lock()
 	l.epoch++

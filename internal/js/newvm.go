@@ -86,7 +86,8 @@ func (vm *VM) refuseParsing() parser.Option {
 	}).Interface().(parser.Option)
 }
 
-// bundleArg is the argument of a bundle's outermost function. It provides the host modules and receives the hooks.
+// bundleArg wraps the object through which Go and a compiled program communicate. The program is one JavaScript
+// function that takes obj as its argument, reads the host modules from it, and stores its exports on it.
 type bundleArg struct {
 	vm  *VM
 	obj *goja.Object
@@ -128,7 +129,8 @@ func (b *bundleArg) run() (goja.Value, error) {
 	return bundle(goja.Undefined(), b.obj)
 }
 
-// touched reports whether the stub of an unresolved import was used.
+// touched reports whether the script used one of the placeholders that [Engine.Check] substitutes for imports of other
+// modules.
 func (b *bundleArg) touched() bool {
 	if b.obj == nil {
 		return false

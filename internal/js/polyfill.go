@@ -94,7 +94,8 @@ func (vm *VM) localizeNumbers(class string) error {
 	return vm.method(vm.builtin(class).Get("prototype").(*goja.Object), "toLocaleString", 0, localePolyfill.method(vm, class))
 }
 
-// localeCompare limits String.prototype.localeCompare, and makes it use Intl when given locales or options.
+// localeCompare wraps String.prototype.localeCompare to limit the length of its receiver, and to use Intl when given
+// locales or options.
 func (vm *VM) localeCompare(proto *goja.Object, name string) error {
 	plain, localized := native(proto.Get(name)), localePolyfill.method(vm, name)
 	return vm.limited(proto, name, 1, func(call goja.FunctionCall) goja.Value {
@@ -106,7 +107,8 @@ func (vm *VM) localeCompare(proto *goja.Object, name string) error {
 	}, vm.checkNormalized)
 }
 
-// arrayToLocaleString limits Array.prototype.toLocaleString, and passes its arguments on to the elements.
+// arrayToLocaleString replaces Array.prototype.toLocaleString with a version that passes its arguments on to the
+// elements, and that limits the array's length and nesting depth.
 func (vm *VM) arrayToLocaleString(proto *goja.Object, name string) error {
 	if err := vm.method(proto, name, 0, localePolyfill.method(vm, "Array")); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// poolWait is how long Get waits when a route uses all its VMs.
+	// poolWait is how long GetFor waits when a route has already borrowed as many VMs as it may.
 	poolWait = time.Second
 	// poolIdle is how long an idle VM is kept.
 	poolIdle = time.Minute
@@ -256,8 +256,8 @@ func (p *Pool) drop(n int) {
 	p.idle = slices.Delete(p.idle, 0, n)
 }
 
-// Close discards the idle VMs; borrowed ones are discarded when they are returned. Get still works, for callers that
-// already hold the pool.
+// Close discards the idle VMs; borrowed ones are discarded when they are returned. Get still works after Close, so that
+// requests that already have a reference to the pool can finish.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -114,7 +114,7 @@ func (vm *VM) locate(e *Error, frames []goja.StackFrame) {
 	}
 }
 
-// causeOf returns the cause recorded for an object that VM.Error created, or nil.
+// causeOf returns the record of the Go error from which [VM.Error] created v during this call, or nil.
 func (vm *VM) causeOf(v goja.Value) *cause {
 	if obj, ok := v.(*goja.Object); ok {
 		for i := range vm.causes {
@@ -145,10 +145,11 @@ type cause struct {
 	caller []goja.StackFrame // call site of an asynchronous failure; may be nil
 }
 
-// maxCauses is how many Go errors of a call are remembered.
+// maxCauses is the maximum length of VM.causes. Further error objects in the same call lose the link to their Go error.
 const maxCauses = 32
 
-// remember keeps the Go error behind obj until the call ends.
+// remember records that the JavaScript error obj was created from err, so that the call's error can wrap err if the
+// script does not catch obj. The record is dropped when the call ends.
 func (vm *VM) remember(obj *goja.Object, err error) {
 	if len(vm.causes) < maxCauses && vm.active {
 		vm.causes = append(vm.causes, cause{obj: obj, err: err})

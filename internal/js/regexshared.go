@@ -21,7 +21,8 @@ type sharedRegexes struct {
 // maxShared bounds the cache, which would keep growing if the patterns differed from VM to VM.
 const maxShared = 1000
 
-// literal returns a program that evaluates to the regular expression, or nil if it cannot be shared.
+// literal returns a compiled program that evaluates to /source/flags. It returns nil if the cache is full, or if the
+// pattern is empty, is invalid or contains U+FFFD.
 func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 	key := flags + "/" + source
 	if p, ok := s.programs.Load(key); ok {

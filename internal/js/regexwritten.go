@@ -18,7 +18,8 @@ type writtenRegex struct {
 	matchers map[string]*regexMatcher           // by translated source
 }
 
-// regexMatcher holds the extra matchers for a translated regular expression.
+// regexMatcher supplements goja's matching of one regular expression. Matcher finds the positions of capture groups,
+// and linear rules out non-matching input without backtracking.
 type regexMatcher struct {
 	*regex.Matcher                // nil without the d flag
 	linear         *regexp.Regexp // nil unless backtracking may take exponential time
@@ -140,7 +141,8 @@ func (vm *VM) showWritten() {
 	getter("unicodeSets", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Has('v')) })
 }
 
-// matcherOf returns the extra matchers for re, or nil if re is not a translated regular expression.
+// matcherOf returns the cached regexMatcher for re, creating it if necessary. It returns nil unless re is a RegExp
+// whose pattern [regex.Translate] has rewritten.
 func (vm *VM) matcherOf(re goja.Value) *regexMatcher {
 	obj, ok := re.(*goja.Object)
 	if vm.written == nil || !ok || !isRegExp(obj) {
@@ -176,7 +178,7 @@ func (vm *VM) completeMatch(m *regexMatcher, text, found goja.Value) {
 	}
 }
 
-// newRegexMatcher creates the extra matchers for a translated pattern. It returns nil if source was not translated.
+// newRegexMatcher returns the regexMatcher for source, or nil if [regex.Translate] has not rewritten source.
 func newRegexMatcher(source string) *regexMatcher {
 	w, ok := regex.Original(source)
 	if !ok {

@@ -39,8 +39,8 @@ func (vm *VM) Start(ctx context.Context, hook int, scope any, args ...goja.Value
 	return r.start(vm.hooks[hook], argv)
 }
 
-// StartWith is like [VM.Start] for a hook whose arguments must be created during the call. It calls args on this
-// goroutine.
+// StartWith is like [VM.Start], but gets the hook's arguments from the function args. That function runs on this
+// goroutine after the call has begun, so it can use [VM.Scope] and [VM.Context].
 func (vm *VM) StartWith(ctx context.Context, hook int, scope any, args func() []goja.Value) *Run {
 	r := vm.begin(ctx, vm.engine.hooks[hook].name, scope)
 	fn := vm.hooks[hook]
@@ -55,7 +55,7 @@ func (vm *VM) missing(hook int) *Error {
 	return &Error{Kind: NotFunction, Message: vm.engine.hooks[hook].name + " is not exported"}
 }
 
-// begin binds the VM to a call.
+// begin marks the VM as active and initializes its per-call state. It runs no JavaScript.
 func (vm *VM) begin(ctx context.Context, hook string, scope any) *Run {
 	if vm.active {
 		panic("js: Start before the End of the previous call")
@@ -67,7 +67,7 @@ func (vm *VM) begin(ctx context.Context, hook string, scope any) *Run {
 	return &vm.run
 }
 
-// start makes the first call into the script.
+// start calls fn under the watchdog, and runs the event loop until fn's result settles or the script has to wait.
 func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 	vm := r.vm
 	if vm.dead {
@@ -82,7 +82,8 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 	return r
 }
 
-// first calls fn, and then runs any completions and timers that are ready. The caller must have called slot.enter.
+// first calls fn, and then runs any event loop callbacks that are ready. The caller must have called slot.enter, so
+// that the watchdog enforces the limits.
 func (r *Run) first(fn goja.Callable, args []goja.Value) {
 	defer r.catch()
 	v, err := fn(goja.Undefined(), args...)
@@ -95,7 +96,8 @@ func (r *Run) first(fn goja.Callable, args []goja.Value) {
 	}
 }
 
-// again runs the completions and timers that have become ready. The caller must have called slot.enter or slot.resume.
+// again continues the event loop after a wait. The caller must have called slot.enter or slot.resume, so that the
+// watchdog enforces the limits.
 func (r *Run) again() {
 	defer r.catch()
 	r.turn()
@@ -169,7 +171,7 @@ func (r *Run) settle() {
 	}
 }
 
-// turn runs the event loop until the run is done or has to wait. The slot must be marked as running.
+// turn runs the event loop until r is done or has to wait. The caller must have called slot.enter or slot.resume.
 func (r *Run) turn() {
 	vm := r.vm
 	for !r.done {

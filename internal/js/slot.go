@@ -39,14 +39,15 @@ type slot struct {
 	chunks   atomic.Int64 // number of stream chunks processed in this stretch
 	streamed int          // bytes that the streams of the call have received
 	growth   growth
-	measured bool // the heap was read when this stretch began
+	measured bool // whether enter read the heap size at the start of the current stretch
 }
 
-// callTiming holds the times that the watchdog has recorded for a call. It is zero until a tick finds the call running.
+// callTiming holds the times that the watchdog has recorded for a call. It is zero until one of the watchdog's periodic
+// checks (ticks) finds the script running.
 type callTiming struct {
 	at    time.Duration // time of the first tick that saw the call, or 0 if none has
-	last  int64         // the stretch seen most recently
-	spent time.Duration // CPU time charged to that stretch
+	last  int64         // slot.number at the last tick that saw the call
+	spent time.Duration // CPU time charged since slot.number took that value
 }
 
 // begin resets the slot for a new call.
@@ -62,7 +63,7 @@ func (s *slot) begin(ctx context.Context) {
 // reads the heap size, and [slot.measure] reads it again at the end of the stretch to charge the difference.
 func (s *slot) enter() {
 	s.number++
-	if s.chunks.Load() != 0 && s.fired == 0 { // after an interrupt, keep the count for the error message
+	if s.chunks.Load() != 0 && s.fired == 0 { // after an interrupt, VM.interrupted needs s.chunks to report the limit
 		s.chunks.Store(0)
 	}
 	s.dog.wake()
@@ -85,7 +86,7 @@ func (s *slot) measure() (fired Kind) {
 	return s.fired
 }
 
-// restart begins a new stretch, which resets the CPU time charged to the script.
+// restart resets the CPU time charged to the running script, as if the script had waited.
 func (s *slot) restart() {
 	s.leave()
 	s.enter()
@@ -100,8 +101,8 @@ func (s *slot) resume() {
 // leave marks the script as not running. It returns the reason that the script was interrupted, or 0.
 func (s *slot) leave() (fired Kind) {
 	if s.stretch.Swap(0) >= 0 {
-		// s.fired can be read without the lock. The watchdog writes it only during an inspection, and the swap shows
-		// that no inspection is in progress.
+		// s.fired can be read without s.mu. The watchdog writes it only in slot.inspect, while s.stretch is negative,
+		// and the old value was not negative.
 		return s.fired
 	}
 	s.mu.Lock()
@@ -112,7 +113,7 @@ func (s *slot) leave() (fired Kind) {
 // entered reports whether a script is running.
 func (s *slot) entered() bool { return s.stretch.Load() != 0 }
 
-// used returns the CPU time charged to the running stretch.
+// used returns the CPU time charged to the script since the last [slot.enter], or 0 if no script is running.
 func (s *slot) used() (spent time.Duration) {
 	if !s.entered() {
 		return 0
@@ -148,21 +149,22 @@ func (s *slot) work(fn func()) {
 	fn()
 }
 
-// inspect interrupts the script if it has exceeded a limit. share is the script's estimated CPU time since the previous
-// tick. It is charged only if the same stretch was already running at that tick. suspects is the number of goroutines
-// that may have grown the heap since then.
+// inspect is called on each watchdog tick, and interrupts the script if it has exceeded a limit. stretch is the value
+// that the watchdog read from s.stretch; it changes whenever the script waits. share is the script's estimated CPU time
+// since the previous tick, and is charged only if stretch was the same at that tick. The heap's growth since then is
+// divided by suspects, the number of goroutines that may have caused it.
 func (s *slot) inspect(stretch int64, share time.Duration, heap heapSize, suspects int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stretch.CompareAndSwap(stretch, -stretch) {
-		return // the stretch has ended
+		return // the script has finished or waited since the watchdog read s.stretch
 	}
 	seen := &s.seen
 	if seen.at == 0 {
 		seen.at = s.dog.last.real
 	}
 	if seen.last != stretch && !s.measured {
-		suspects = 0 // do not charge the script: the heap may have grown before this stretch began
+		suspects = 0 // do not charge the script: the heap may have grown before it started or resumed
 	}
 	if s.fired == 0 { // after an interrupt, the VM reads s.growth for the error message
 		s.growth.observe(heap, suspects)

@@ -206,7 +206,8 @@ var (
 	objectType = reflect.TypeFor[map[string]any]() // export type of ordinary objects
 )
 
-// object writes an object, or the primitive that it wraps. lazy is nil unless obj is a lazy value.
+// object writes an object, or the primitive that it wraps. It returns false for a function. lazy is the lazyJSON behind
+// obj if obj is parsed on demand, and nil otherwise.
 func (w *jsonWriter) object(obj *goja.Object, lazy *lazyJSON) bool {
 	class := obj.ClassName()
 	switch class {

@@ -119,8 +119,8 @@ func (t *timers) reset() {
 	}
 }
 
-// uncaught handles an error from a callback that the script does not await. An exception is logged; an error that kills
-// the VM fails the run.
+// uncaught handles an error from a callback that the script does not await. An exception is only logged. An interrupt,
+// a stack overflow or a Go panic fails the running call.
 func (vm *VM) uncaught(err error, msg string) {
 	e := vm.failure(err, Throw)
 	if vm.dead {
@@ -176,7 +176,8 @@ func Sleep(vm *VM, d time.Duration) goja.Value {
 	return vm.rt.ToValue(promise)
 }
 
-// SetCallTimeout is like setTimeout, but the timer ends with the call.
+// SetCallTimeout is like setTimeout, but the timer is always canceled when the running call ends, instead of being kept
+// for later calls on the VM.
 func SetCallTimeout(vm *VM, fn goja.Callable, delay goja.Value) {
 	vm.loop.timers.add(vm, timer{fn: fn, due: time.Now().Add(milliseconds(delay)), local: true})
 }

@@ -36,12 +36,12 @@ type VM struct {
 	runaways  int      // timers of earlier calls that exceeded a limit; see Run.survive
 	unread    []Unread // bodies to buffer when the call ends; see TrackUnread
 
-	own       context.Context // derived from ctx on demand, with the time limit
+	own       context.Context // ctx with Limits.Timeout applied; nil until VM.Context creates it
 	cancel    context.CancelCauseFunc
 	deadline  *time.Timer // cancels vm.own when the call times out
 	streaming bool        // whether the script has sent part of a response since its CPU limit restarted
 	bodies    *Bodies     // nil until the call buffers a body that may be large
-	turn      *time.Timer // expires the call's permit from Engine.turns; nil if it holds no permit
+	turn      *time.Timer // expires the call's permit to process a large body (see admit); nil without one
 	share     *share      // VM count of the route that has borrowed this VM
 
 	nested    int  // nesting depth of the built-ins that limitDepth wraps
@@ -52,7 +52,7 @@ type VM struct {
 	exceeded  string      // describes the regular expression limit that caused the interrupt, or ""
 	halt      atomic.Bool // whether the script was interrupted; read by checkpoint
 	data      []byte      // set by a program's first run; see Program.Data
-	abandoned bool        // the top level has left timers or work behind
+	abandoned bool        // the module's top-level code ended with timers or operations pending
 	dead      bool        // interrupted, overflowed or panicked: must not run again
 	retired   bool        // a call left work unfinished, so the pool must discard the VM
 	warning   string      // a warning about unfinished work, which the pool logs
@@ -95,8 +95,8 @@ func (vm *VM) Logger() *zap.Logger { return vm.log }
 // WarnOnce logs message with the script's position, once per program. Every distinct message stays in memory, so
 // message must be a constant.
 func WarnOnce(vm *VM, message string) {
-	// A program's first run has no logger. Do not mark the message as logged, so that it appears when a pool runs the
-	// top level again with the module's logger.
+	// Engine.Check and Engine.Compile run the top-level code without a logger. Do not mark the message as logged then,
+	// so that it appears when a pool runs that code again with the module's logger.
 	if vm.prog.firstRun {
 		return
 	}

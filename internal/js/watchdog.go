@@ -20,7 +20,7 @@ const (
 // Entering and leaving a script costs two atomic writes and two reads, and does not read the clock. Instead, each tick
 // charges an estimate of CPU time to the scripts that are running; see [watchdog.share].
 type watchdog struct {
-	spare   uint64       // see spareHeap
+	spare   uint64       // heap size below which calls with large bodies get a higher heap limit
 	ticks   atomic.Int64 // counts the ticks
 	running atomic.Bool  // whether the watchdog is ticking
 	queued  atomic.Bool  // whether a call of watchdog.queue is in progress
@@ -34,7 +34,7 @@ type watchdog struct {
 	timer *time.Timer
 	idle  time.Duration // time since a script was last seen
 	last  clocks        // clock readings at the last tick
-	left  time.Duration // remainder of a script's time slice in this scheduler round
+	left  time.Duration // part of the Go scheduler's time slice not yet charged to scripts; see watchdog.share
 	heap  heapReader
 }
 
@@ -74,7 +74,7 @@ func (w *watchdog) start() {
 	}
 	w.idle, w.last = 0, w.readClocks()
 	w.readHeap()
-	w.running.Store(true) // set last, because other goroutines then rely on the heap reading
+	w.running.Store(true) // set last: once wake sees true, its callers use w.objects and w.baseline
 	if w.timer == nil {
 		w.timer = time.AfterFunc(tick, w.tick)
 	} else {
@@ -124,10 +124,9 @@ func (w *watchdog) look(now clocks, heap heapSize) bool {
 	share := w.share(now, running)
 	w.ticks.Add(1)
 	w.parallel.Store(int64(min(running, now.processors)))
-	// suspects is the number of goroutines among which the heap growth is divided. It is at least the number of running
-	// scripts. It also covers one script plus all goroutines that are waiting for a processor, because those allocate
-	// whenever they are scheduled. Other running goroutines are not counted, because they may belong to the garbage
-	// collector.
+	// suspects is the number of goroutines among which the heap growth is divided. It is the larger of two counts: the
+	// running scripts, or one script plus the goroutines waiting for a processor, which may have allocated since the
+	// last tick. Other running goroutines are not counted, because they may belong to the garbage collector.
 	suspects := max(running, now.wanted-now.processors+1)
 	for _, s := range w.slots {
 		if stretch := s.stretch.Load(); stretch > 0 {

@@ -18,7 +18,7 @@ func (*weakRef) Has(string) bool             { return false }
 func (*weakRef) Delete(string) bool          { return true }
 func (*weakRef) Keys() []string              { return nil }
 
-// hold keeps the target until the call ends.
+// hold keeps target from being garbage collected until the running call ends.
 func (vm *VM) hold(ref *weakRef, target *goja.Object) {
 	if ref.held == nil {
 		ref.held = target

@@ -79,8 +79,9 @@ func (b *bundler) build(extra string) (*output, error) {
 	return out, json.Unmarshal([]byte(result.Metafile), &out.meta)
 }
 
-// restoreRequire changes __require() back to require() for imports of other stored modules. esbuild's __require would
-// throw at run time, whereas the compiler can resolve require. Padding keeps the columns unchanged.
+// restoreRequire changes __require() back to require() for imports of other DGate modules. esbuild's __require would
+// throw at run time, whereas package compiler can resolve require. Two spaces replace the underscores, so that the
+// columns in the source map stay valid.
 func (b *bundler) restoreRequire(code []byte) []byte {
 	for path := range b.required.Range {
 		call := fmt.Sprintf("require(%q)", path)

@@ -29,7 +29,7 @@ type Cache struct {
 	// from disk. Do not call Save if Digests is set.
 	Digests bool
 
-	earlier, used map[string]*cached // bundles of the previous and the current load, by file name in Dir
+	earlier, used map[string]*cached // bundles inherited through Next, and those used since; keyed by file name in Dir
 	seen          observer
 }
 

@@ -24,7 +24,7 @@ type inputs struct {
 
 	mu         sync.Mutex
 	seen       *observer
-	incomplete bool // there is an input that cannot be recorded
+	incomplete bool // the base of a tsconfig.json could not be found, so the bundle must not be cached
 }
 
 // importKey identifies an import by its kind, directory and path, formatted with importFormat.
@@ -77,8 +77,8 @@ func record(f *File, seen *observer) *inputs {
 	return in
 }
 
-// addFile records a file before esbuild reads it, and reports whether the file is new. Like the other add methods, it
-// does nothing on a nil receiver.
+// addFile records the digest of a file before esbuild reads it, and reports whether path was not yet in in.Files. Like
+// addSource and addImport, it does nothing on a nil receiver.
 func (in *inputs) addFile(path string) bool {
 	if in == nil {
 		return false

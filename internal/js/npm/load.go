@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
-// load is esbuild's OnLoad callback for files. It decodes the author's text files with text.Decode, and leaves
-// installed packages to esbuild.
+// load is esbuild's OnLoad callback for files. It reads text files outside node_modules itself, to convert them to
+// UTF-8 with text.Decode, and lets esbuild read the rest.
 func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if args.Path == b.Path {
 		code := string(b.Code) + b.extra

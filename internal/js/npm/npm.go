@@ -30,8 +30,8 @@ type File struct {
 	Path string
 	// Code is the file's content.
 	Code []byte
-	// Module reports whether an import path, such as "./auth" or "../lib/auth.ts", refers to another module instead of
-	// a file to bundle. Default: any path in the same directory.
+	// Module reports whether an import path, such as "./auth" or "../lib/auth.ts", refers to another DGate module,
+	// which is stored separately and must not be bundled. If nil, every path in the same directory counts as a module.
 	Module func(path string) bool
 	// Limit is the maximum size of the result, in bytes. Default: no limit.
 	Limit int

@@ -9,7 +9,8 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// skipPlugin marks a request that esbuild should resolve without the plugin.
+// skipPlugin is passed as PluginData to build.Resolve. It makes this package's OnResolve callback leave the import to
+// esbuild's own resolver.
 const skipPlugin = "as usual"
 
 // resolvable reports whether esbuild can resolve an import.
@@ -19,7 +20,8 @@ func resolvable(build api.PluginBuild, args api.OnResolveArgs) bool {
 	}).Errors) == 0
 }
 
-// resolve handles the imports that are not files. An empty result leaves an import to esbuild.
+// resolve decides whether an import stays external, is replaced by generated code, or is bundled. For an import to
+// bundle, it returns an empty result, which tells esbuild to find the file.
 func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
 	if args.Kind == api.ResolveEntryPoint {
 		return api.OnResolveResult{Path: b.Path, Namespace: "file"}
@@ -99,7 +101,7 @@ func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api
 		return b.external(args.Path, args)
 	case resolvable(build, args), strings.HasPrefix(args.Path, "#"): // esbuild gives a better error for unresolved # imports
 		return api.OnResolveResult{}
-	case !own && slices.Contains(nodeModules, name): // linked packages get the same stubs as installed packages
+	case !own && slices.Contains(nodeModules, name): // stub Node.js modules for symlinked packages too
 		return api.OnResolveResult{Path: name, Namespace: nsMissing}
 	}
 	return b.external(args.Path, args)

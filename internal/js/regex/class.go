@@ -10,8 +10,8 @@ import (
 // set is the contents of a character class.
 type set struct {
 	members []string // characters, ranges and properties, in class syntax
-	others  []string // expressions that match one character
-	words   []string // expressions that match the empty string or several characters
+	others  []string // expressions that match one character but cannot be written inside [...]
+	words   []string // strings from \q{…} that are empty or longer than one character
 	negated bool
 	ranged  bool // whether the set is a single range, such as a-z
 }

@@ -114,7 +114,7 @@ type translator struct {
 
 	names  map[string]int // number of groups with each name
 	shared bool           // some groups share a name
-	tags   map[string]int // a number for each class that contains surrogates; nil if none needs translation
+	tags   map[string]int // numbers the surrogate classes for translator.tag; nil if surrogates need no rewriting
 }
 
 func (t *translator) peek(s string) bool { return strings.HasPrefix(t.src[t.pos:], s) }
