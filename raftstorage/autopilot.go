@@ -51,7 +51,8 @@ func (a *autopilot) lead(ctx context.Context) {
 	}
 }
 
-// leadAlone runs the leader tasks of a standalone node.
+// leadAlone finishes any pending [Node.Recover] and raises the feature level, retrying until both succeed or ctx is
+// done. A standalone node runs it instead of [autopilot.lead].
 func (a *autopilot) leadAlone(ctx context.Context) {
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 		records, _, err := a.records()
@@ -65,7 +66,8 @@ func (a *autopilot) leadAlone(ctx context.Context) {
 	}
 }
 
-// leadOnce runs one reconciliation pass.
+// leadOnce runs one reconciliation pass. It finishes any pending [Node.Recover], updates the member records, raises the
+// feature level if possible, and promotes or demotes at most one server.
 func (a *autopilot) leadOnce(ctx context.Context) error {
 	if err := a.finishRecovery(ctx); err != nil {
 		return err
@@ -193,8 +195,8 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	return nil
 }
 
-// demote demotes a voter that is configured as an edge. If that voter is this leader, demote transfers leadership
-// instead, and the next leader performs the demotion.
+// demote makes server id a non-voter. It is used for voters that are configured never to vote (Cluster.Edge). If id is
+// this leader, demote transfers leadership instead, and the next leader performs the demotion.
 func (a *autopilot) demote(id string) error {
 	if id == string(a.id()) {
 		return a.handOver("")

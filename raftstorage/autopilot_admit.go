@@ -12,12 +12,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// serveJoin adds the caller to this cluster as a non-voter, so that a faulty server cannot affect quorum.
+// serveJoin adds the calling server to this cluster. The server starts as a non-voter, so that it cannot affect quorum
+// if it turns out to be faulty.
 func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeInfo) (any, error) {
 	cluster := a.db.ClusterID()
 	switch {
-	// During a recovery, boundTo already returns the new cluster ID while the state still has the old one. Reject joins
-	// until the new ID is committed.
+	// During Node.Recover, boundTo returns the new cluster ID while a.db still has the old one. Reject joins until the
+	// new ID is committed.
 	case !a.leads() || cluster != a.boundTo():
 		return nil, notLeader()
 	case from.ServerID != in.ID:
@@ -73,7 +74,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 				"one first if it is gone (dgate-cli cluster remove %s), or set advertise", joiner.ID, joiner.Address, other.ID, other.ID)
 		case g.ID != joiner.ID:
 			return resource.Errorf(resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise", joiner.ID, joiner.Address, g.ID)
-		case a.whereIs(other) != joiner.Address: // the other member has moved, and the configuration is stale
+		case a.whereIs(other) != joiner.Address: // other has moved, but raft still lists its old address
 			if err := a.moveServer(string(other.ID), a.whereIs(other)); err != nil {
 				return err
 			}
@@ -123,7 +124,8 @@ func (a *autopilot) forget(ctx context.Context, id string) error {
 	return err
 }
 
-// changeError wraps the error of a configuration change. The caller can retry.
+// changeError wraps the error of a raft configuration change. The code is no_leader if the change never reached the
+// log, and otherwise outcome_unknown. The caller can retry in both cases.
 func changeError(what string, err error) error {
 	code := resource.OutcomeUnknown
 	if neverApplied(err) {

@@ -26,7 +26,7 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 		a.contacts.pulse(g)
 		server, _ := findServer(a.servers(), g.ID)
 		if sameRecord(record, recordOf(g, record)) && string(server.Address) == g.Address {
-			return "", nil // unchanged: no need to wait for the lock
+			return "", nil // nothing to update, so do not wait for a.changing
 		}
 	}
 	a.changing.Lock()
@@ -57,12 +57,13 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 	}
 	saved := a.saveRecord(ctx, g.ID, next, state.IfVersion(versions[g.ID]))
 	if saved == nil && next.Level != record.Level {
-		wake(a.wake) // the feature level may rise now
+		wake(a.wake) // the cluster's feature level may be able to rise now
 	}
 	return "", errors.Join(moved, saved)
 }
 
-// recordOf returns the updated member record for g.
+// recordOf builds a server's member record from its status report g and its previous record. If the server has
+// restarted, the nonce that identified its previous process is appended to the Before list.
 func recordOf(g nodeInfo, before memberRecord) memberRecord {
 	next := memberRecord{Name: g.Name, Address: g.Address, Role: Voter, Version: g.Version, Level: g.Level, Nonce: g.Nonce, Before: before.Before}
 	if g.Edge {

@@ -18,7 +18,8 @@ const (
 	maxVoters     = 5
 )
 
-// candidate is what the leader knows about a server of the configuration.
+// candidate holds the facts from which the leader decides whether to promote or demote a server. It is unrelated to
+// raft's candidate state.
 type candidate struct {
 	id      string
 	voter   bool          // the raft configuration lists the server as a voter
@@ -37,7 +38,8 @@ type candidate struct {
 // notAsked is the value of candidate.reach until the voters have tried to connect to the candidate.
 const notAsked = "the voters have not tried to reach it yet"
 
-// problem says why a non-voter is not promoted, or "".
+// problem says why the non-voter c cannot be promoted, or returns "". level is the cluster's feature level, and steady
+// is how long c must have been in uninterrupted contact with the leader.
 func (c candidate) problem(level int, steady time.Duration) string {
 	return cmp.Or(c.healthProblem(level, steady), c.reach)
 }

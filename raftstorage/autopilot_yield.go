@@ -46,7 +46,8 @@ func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 	}
 }
 
-// followsWithoutPulse reports whether a server receives this leader's heartbeats, but has stopped calling it.
+// followsWithoutPulse reports whether server receives this leader's heartbeats, but its own periodic status reports
+// (pulses) have stopped arriving. That suggests that the server cannot connect to this leader.
 func (a *autopilot) followsWithoutPulse(server raft.Server) bool {
 	c := a.contacts.of(string(server.ID))
 	return server.ID != a.id() && !c.follows.IsZero() && min(time.Since(c.follows), time.Since(c.called)) > missedPulses*a.timing.pulse

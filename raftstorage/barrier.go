@@ -30,7 +30,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return noBarrier(err)
 }
 
-// catchUp gets the read index from the leader and waits until this node has applied it.
+// catchUp asks the leader for the index of the last committed change, and waits until this node has applied it.
 func (s *store) catchUp(ctx context.Context) error {
 	var answer agreed
 	if err := s.rpc.callLeader(ctx, "barrier", nil, &answer); err != nil {
@@ -39,7 +39,8 @@ func (s *store) catchUp(ctx context.Context) error {
 	return s.db.Wait(ctx, answer.Index)
 }
 
-// agreed is a leader's response that carries a committed index.
+// agreed is the leader's response to a barrier or propose RPC. Index is the committed log index that the calling node
+// must wait for.
 type agreed struct {
 	Index uint64 `json:"index"`
 	// Counted holds the new contents of each document that a forwarded command incremented. The key is the position of
@@ -47,7 +48,8 @@ type agreed struct {
 	Counted map[int][]byte `json:"counted,omitempty"`
 }
 
-// serveBarrier returns the leader's read index.
+// serveBarrier responds with the log index that the calling node must apply to be up to date; see [raftNode.readIndex].
+// It fails unless this node is the leader.
 func (s *store) serveBarrier(ctx context.Context, _ peer.Identity, _ *http.Request) (any, error) {
 	m := s.raftNode.Load()
 	if m == nil || m.transferring.Load() || m.raft.State() != raft.Leader {

@@ -52,8 +52,8 @@ func (s *store) findPartial(c *Cluster) error {
 	return nil
 }
 
-// markPartial records that the state has not caught up with the cluster yet. It ignores a full disk, which must not
-// keep the store from opening.
+// markPartial sets d.partial and writes partialFile, to record that the state has not caught up with the cluster yet.
+// It ignores a full disk, which must not keep the store from opening.
 func (d *data) markPartial() error {
 	d.partial.Store(true)
 	if err := atomicfile.Write(d.cfg.path(partialFile), nil, !d.cfg.Memory); err != nil && !state.NoSpace(err) {

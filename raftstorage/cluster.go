@@ -15,12 +15,13 @@ import (
 
 // Cluster configures a node as a cluster member. Without it a node is standalone and opens no port.
 type Cluster struct {
-	// Name is an input to the derivation of the members' credentials. Default: dgate.
+	// Name is the cluster's name. It must be the same on all members, because their credentials depend on it. Default:
+	// dgate.
 	Name string
 	// NodeName is the display name of this node. Default: the host name.
 	NodeName string
-	// Listen is the address of the cluster port. Default: :7373 with Secret or Files, otherwise 127.0.0.1:7373, because
-	// peers cannot be authenticated.
+	// Listen is the address of the cluster port. The default is :7373 if Secret or Files is set. Without either, peers
+	// cannot be authenticated, so the default is 127.0.0.1:7373.
 	Listen string
 	// Advertise is the host, or host and port, at which others reach this node. Default: the
 	// address that is listened on, or the first address of this machine that is not loopback.
@@ -120,7 +121,7 @@ type MemberRole string
 const (
 	// Voter counts toward quorum: an entry is committed once a majority of the voters has it.
 	Voter MemberRole = "voter"
-	// NonVoter replicates the log and is promoted when a voter is removed.
+	// NonVoter replicates the log without voting, and is promoted when the cluster has too few voters.
 	NonVoter MemberRole = "nonvoter"
 	// Edge replicates the log and is never promoted.
 	Edge MemberRole = "edge"
@@ -155,7 +156,8 @@ type Member struct {
 	// reject each other's credentials, or the member can dial out but cannot be dialed. Such a member needs a
 	// configuration fix, and should not be removed.
 	Apart string
-	// Problem explains why the member is unreachable, has not been promoted, or was superseded. Otherwise it is "".
+	// Problem explains why the member is unreachable, has not been promoted to voter, or has lost its server ID to
+	// another process. Otherwise it is "".
 	Problem string
 }
 

@@ -51,11 +51,11 @@ type Config struct {
 	faults func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
 	// link simulates partitions in tests by returning an error for unreachable addresses.
 	link func(address string) error
-	// manual disables joining, pulses and the leader's background tasks in tests.
+	// manual disables joining, periodic status reports and the leader's background tasks in tests.
 	manual bool
 	// level overrides the supported feature level in tests.
 	level int
-	// timing replaces the default in tests.
+	// timing overrides defaultTiming in tests.
 	timing *timing
 	// locks overrides the lock session timing in tests.
 	locks *lock.Timing

@@ -64,8 +64,8 @@ func samePlace(a, b *Cluster) bool {
 	return a.Listen == b.Listen && a.Advertise == b.Advertise && a.Name == b.Name
 }
 
-// open opens the cluster port for c. old and was are the previous configuration and its place. If the listen address
-// and cluster name are unchanged, open reuses was.port.
+// open opens the cluster port for c. old is the previous configuration, and was holds the port and credentials that
+// were opened for it. If the listen address and cluster name are unchanged, open reuses them.
 func (s *store) open(c *Cluster, old *Cluster, was place) (p place, err error) {
 	if c == nil {
 		return place{}, nil
@@ -110,10 +110,11 @@ func (s *store) configure(c *Cluster) error {
 	return err
 }
 
-// change applies c. The caller holds s.configuring.
+// change switches to the cluster configuration c, and restarts raft if an address or the cluster name has changed. On
+// failure, it tries to resume with the previous configuration. The caller holds s.configuring.
 func (s *store) change(c *Cluster) error {
 	if s.membership.isReplaced() {
-		s.cluster.Store(c) // raft is permanently stopped
+		s.cluster.Store(c) // this process has lost its server ID, so raft must stay stopped
 		return nil
 	}
 	old, was := s.cluster.Load(), s.place
@@ -166,7 +167,7 @@ func (s *store) change(c *Cluster) error {
 	return errors.Join(err, s.start(old, was))
 }
 
-// abandon closes the previous port unless it is reused.
+// abandon closes was.port unless next reuses it. An error is only logged.
 func (s *store) abandon(was, next place) {
 	if err := was.leave(next); err != nil {
 		s.log().Warn("failed to close the previous cluster port", zap.Error(err))
@@ -185,8 +186,8 @@ func (s *store) stopMember() error {
 	return m.end()
 }
 
-// start starts raft on p. It first completes any interrupted dropCluster, and restores the newest snapshot if the state
-// is behind it.
+// start starts raft with the configuration c on p's port. If this node was interrupted while discarding its previous
+// cluster ([data.dropCluster]), start finishes that first. It also restores the newest snapshot if the state is older.
 func (s *store) start(c *Cluster, p place) error {
 	if s.pledge.Promises().Dropping {
 		err := s.emptyState()
@@ -212,7 +213,7 @@ func (s *store) start(c *Cluster, p place) error {
 	return nil
 }
 
-// startNetwork starts raft for the first time.
+// startNetwork opens the cluster port, unless c is nil, and starts raft. It runs once, when the store is opened.
 func (s *store) startNetwork(c *Cluster) error {
 	s.configuring.Lock()
 	defer s.configuring.Unlock()
@@ -296,7 +297,7 @@ func (s *store) reviveOnce() bool {
 	select {
 	case <-m.ended:
 	default:
-		return false // the previous instance still uses the log
+		return false // the previous raft instance is still shutting down and using the log
 	}
 	c, p := s.cluster.Load(), s.place
 	var err error

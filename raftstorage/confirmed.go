@@ -9,8 +9,8 @@ import (
 // ends before an index that an earlier process had applied.
 type confirmed map[string]uint64
 
-// with returns c updated with a process's applied index. Nodes of the first release send no nonce, so their reports
-// cannot be attributed and are ignored.
+// with returns c updated with the applied index of the process identified by nonce. It does not modify c. Nodes that
+// run DGate's first release send no nonce, so their reports are ignored.
 func (c confirmed) with(nonce string, applied uint64) confirmed {
 	if nonce == "" || applied <= c[nonce] {
 		return c
@@ -31,9 +31,9 @@ func (c confirmed) with(nonce string, applied uint64) confirmed {
 	return c
 }
 
-// before returns the highest applied index reported by any process other than the one identified by nonce. That process
-// may have applied more entries since it sent the status report that is being checked. Counting those entries would
-// make its own log look stale.
+// before returns the highest applied index reported by the server's other processes. The process identified by nonce is
+// excluded because the caller compares the result with the last log index in one of that process's reports. A newer
+// report could have a higher applied index, which would make the process look stale.
 func (c confirmed) before(nonce string) (last uint64) {
 	for other, index := range c {
 		if other != nonce {

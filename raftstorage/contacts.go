@@ -9,15 +9,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/wire"
 )
 
-// contact is the latest information about a server. Promotion, removal, addressing and status are all based on it.
+// contact is what this node last learned about one server. It is used to promote, remove and dial the server, and to
+// report its status.
 type contact struct {
-	said    nodeInfo  // the server's last status report (pulse or hello response)
+	said    nodeInfo  // the server's last status report, periodic or requested
 	address string    // last known address
 	at      time.Time // when address was observed
-	called  time.Time // when the server's last pulse arrived
+	called  time.Time // when the server's last pulse (periodic status report) arrived
 	from    string    // source host of the server's requests
 	applied confirmed
-	level   int // feature level from the server's hello response
+	level   int // feature level that the server reported when last queried
 
 	follows time.Time // start of uninterrupted contact with this leader, or zero
 	silent  time.Time // when the server stopped responding to this leader, or zero
@@ -44,7 +45,7 @@ type contacts struct {
 // recentContact is the longest that a healthy follower goes without hearing from its leader.
 const recentContact = 1500 * time.Millisecond
 
-// edit updates a server's contact under the lock.
+// edit calls change on the contact of server id while holding t.mu. It creates the contact if needed.
 func (t *contacts) edit(id string, change func(*contact)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -66,7 +67,7 @@ func (t *contacts) of(id string) contact {
 	return contact{}
 }
 
-// said records the status that a server has reported about itself.
+// said records the status g that a server has reported about itself, and whether that server follows this node.
 func (t *contacts) said(g nodeInfo) {
 	self := string(t.self())
 	t.edit(g.ID, func(c *contact) {
@@ -82,7 +83,8 @@ func (t *contacts) said(g nodeInfo) {
 	})
 }
 
-// located records a server's address unless a newer observation exists.
+// located records the address that server id had at the given time, and makes raft dial that address. It does nothing
+// if a more recent address is known.
 func (t *contacts) located(id, address string, at time.Time) {
 	if id == string(t.self()) || address == "" {
 		return
@@ -133,7 +135,7 @@ func (t *contacts) forget(id string) {
 	delete(t.byID, id)
 }
 
-// problems returns the members' problems as this leader sees them, by ID.
+// problems returns the non-empty [contact.problem] values, by server ID.
 func (t *contacts) problems() map[string]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -17,7 +17,7 @@ type counter struct {
 	drained chan struct{} // closed when draining and nothing is in flight
 }
 
-// next returns a new command ID.
+// next returns a new command ID, which consists of session followed by a sequence number.
 func (c *counter) next(session [8]byte) (id [16]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 )
 
-// data is a node's persistent storage: the raft log, snapshots, the state machine and the promises made during
-// bootstrap. It does no networking.
+// data is a node's persistent storage: the raft log, snapshots, the state machine, and the record of which cluster the
+// node has promised to join. It does no networking.
 type data struct {
 	cfg      Config
 	identity atomic.Pointer[raft.ServerID]
@@ -23,7 +23,7 @@ type data struct {
 	logs     raft.LogStore
 	stable   raft.StableStore
 	db       *state.DB
-	retrying *disk.RetryingStore // used while raft is stopped
+	retrying *disk.RetryingStore // wraps logs and stable, for use while raft is stopped
 	snaps    *disk.Snapshots
 	pledge   *form.Pledge
 	upkeep   upkeep
@@ -32,7 +32,7 @@ type data struct {
 	completed atomic.Uint64 // the index at which this process caught up, or 0
 
 	rebuilt string                 // why the state was rebuilt, or ""
-	behind  bool                   // the log had entries that the state did not have
+	behind  bool                   // at startup, the log had entries that db had not applied
 	keeping sync.Mutex             // held while the cluster-id file is written
 	keptID  atomic.Pointer[string] // the ID in the cluster-id file
 	stop    chan struct{}          // closed on shutdown, to abort all waits

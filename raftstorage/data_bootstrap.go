@@ -47,9 +47,9 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 	return nil
 }
 
-// checkClusterID verifies that the cluster-id file matches the state's cluster ID, and writes the file if needed. A
-// recovery changes the ID, so the file may be outdated. A mismatch is therefore accepted if the recovery is still
-// pending, or if the file holds the original ID ([state.DB.SealID]).
+// checkClusterID verifies that the cluster-id file matches the state's cluster ID, and writes the file if needed.
+// [Node.Recover] changes the ID in the state first, so the file may be outdated. A mismatch is therefore accepted if
+// that recovery is unfinished, or if the file holds the cluster's original ID ([state.DB.SealID]).
 func (d *data) checkClusterID() error {
 	id := d.db.ClusterID()
 	if d.files == nil || id == "" {
@@ -69,8 +69,8 @@ func (d *data) checkClusterID() error {
 	return d.keepClusterID()
 }
 
-// followClusterID updates the cluster-id file when the state's cluster ID is first set or changes. Raft applies no
-// entries during the write. That is acceptable because most clusters set their ID only once.
+// followClusterID updates the cluster-id file when the state's cluster ID is first set or changes. Writing the file
+// blocks raft from applying entries, which is acceptable because most clusters set their ID only once.
 func (d *data) followClusterID() {
 	id := d.db.ClusterID()
 	if kept := d.keptID.Load(); id == "" || kept == nil || *kept == id {

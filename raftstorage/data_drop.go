@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 )
 
-// dropCluster discards this server's cluster so that it can join another. Raft must be stopped. If it is interrupted,
-// the next start resumes it.
+// dropCluster deletes this server's state, log and snapshots, so that it can join another cluster. joining is that
+// cluster's ID. Raft must be stopped. If dropCluster is interrupted, the next start completes it.
 func (d *data) dropCluster(joining string) error {
 	err := d.pledge.Change(func(v *form.Promises) error { v.Dropping, v.Joining = true, joining; return nil })
 	if err != nil {
@@ -84,7 +84,8 @@ func (d *data) finishDrop() error {
 	return d.pledge.Change(func(v *form.Promises) error { v.Dropping = false; return nil })
 }
 
-// resumeDrop completes an interrupted dropCluster. The state is not open yet.
+// resumeDrop completes an interrupted [data.dropCluster]. It deletes state.db, so it must run before that file is
+// opened.
 func (d *data) resumeDrop() error {
 	if !d.pledge.Promises().Dropping {
 		return nil

@@ -124,8 +124,8 @@ func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 	})
 }
 
-// isFresh reports whether the directory is new. If only the log is missing, the state may be the last copy of the data.
-// isFresh then returns an error, because opening the state might discard it.
+// isFresh reports whether the data directory is new. It returns an error if the log is missing although a state or
+// snapshot exists. The state may then be the last copy of the data, and opening it might discard it.
 func (d *data) isFresh() (bool, error) {
 	last, err := d.retrying.LastIndex()
 	if err != nil {
@@ -159,9 +159,9 @@ func (d *data) logLost() error {
 	return disk.Damaged(fmt.Errorf("the log in %s is empty, but there is a state or a snapshot: restore %s from a backup", d.cfg.Dir, disk.LogFile))
 }
 
-// begin prepares a new directory: it either bootstraps a one-node cluster or writes the joining marker. It must run
-// before the state is created, because isFresh treats a state with neither a log nor the marker as damage. If the
-// directory is not new, begin only removes the marker.
+// begin prepares a new (fresh) data directory: it either bootstraps a one-node cluster or writes joiningFile. It must
+// run before state.db is created, because isFresh reports damage if state.db exists with neither a log nor joiningFile.
+// If fresh is false, begin only removes joiningFile.
 func (d *data) begin(c *Cluster, fresh bool) error {
 	path := d.cfg.path(joiningFile)
 	switch {
@@ -206,7 +206,7 @@ func (d *data) restoreNewestSnapshot() error {
 	}
 	first, err := d.retrying.FirstIndex()
 	if err == nil && first == 1 {
-		return nil // the log still has everything
+		return nil // the log starts at entry 1, so no snapshot is needed
 	}
 	return disk.Damaged(errors.Join(append(problems, err)...))
 }

@@ -22,8 +22,9 @@ func (d *data) appendRecovery(id, address string) error {
 	return d.appendAlone(address)
 }
 
-// checkRecovering discards a recovery that was interrupted before its entry reached the log; the server then remains an
-// ordinary member of its old cluster. servers is the configuration in the log.
+// checkRecovering cancels a [Node.Recover] that was interrupted after it saved the new cluster ID, but before it
+// appended the one-server raft configuration. This server then stays in its old cluster. servers is the latest raft
+// configuration in the log.
 func (d *data) checkRecovering(servers []raft.Server) {
 	id := d.pledge.Promises().Recovering
 	if id == "" || d.db.ClusterID() == id || len(servers) == 1 && servers[0].ID == d.id() {

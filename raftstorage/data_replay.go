@@ -28,7 +28,7 @@ func (m *raftNode) recordCommit(index uint64) error {
 		if m.s.soleVoter(raft.Configuration{Servers: m.servers()}) {
 			return nil
 		}
-		index = max(index, m.raft.CommitIndex()) // also covers the queued batches, which then need no fsync
+		index = max(index, m.raft.CommitIndex()) // saves an fsync for each committed batch that is still queued
 	}
 	return m.s.commit.Advance(index)
 }
@@ -42,9 +42,9 @@ func (d *data) markRebuilding() error {
 	return nil
 }
 
-// replay applies the committed entries that the state lacks, before raft starts. A rebuilt state may still be missing
-// changes that this node served earlier. In that case a marker file remains, and nothing is served until the node has
-// caught up with a leader.
+// replay applies the committed entries that the state lacks, before raft starts. If the state is being rebuilt and
+// replay cannot bring it up to a known commit index, it may lack changes that this node served earlier. replay then
+// leaves partialFile or rebuildingFile on disk, so that nothing is served until the node has caught up with a leader.
 func (d *data) replay() error {
 	_, last, err := d.logEnds()
 	if err != nil {
@@ -127,7 +127,8 @@ func (d *data) applyLog(last uint64) error {
 		if len(batch) == 0 || len(batch) < fillBatch && i < last {
 			continue
 		}
-		// Checking the last outcome is enough, because a local error fails all later entries too.
+		// Checking the last outcome is enough: a failure of this node, such as a disk error, also fails all later
+		// entries of the batch.
 		if err := d.db.Apply(batch)[len(batch)-1].Err; isLocal(err) {
 			return err
 		}

@@ -68,7 +68,7 @@ func (s *store) serveSnapshot(ctx context.Context, from peer.Identity, r *http.R
 	}), nil
 }
 
-// stream is a streamed RPC response.
+// stream is an RPC result that writes the response body itself, instead of being encoded as JSON.
 type stream func(w io.Writer) error
 
 // WriteTo implements [io.WriterTo]. The count is unused and always 0.

@@ -46,7 +46,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		for _, o := range f.m.s.db.Apply(entries[len(outcomes):]) {
 			if storage := new(state.StorageError); errors.As(o.Err, &storage) {
 				f.m.retrying.Blocked(true)
-				return storage // all later entries failed too
+				return storage // the rest of the batch failed too; the retry resumes at this entry
 			}
 			outcomes = append(outcomes, o)
 		}
@@ -91,7 +91,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. Raft calls it when a leader sends a snapshot.
 func (f *fsm) Restore(r io.ReadCloser) error {
-	// Wait for a running resync, which could otherwise overwrite this snapshot with an older state.
+	// Wait until store.resync has finished copying the leader's state. That copy could otherwise overwrite this
+	// snapshot with older data.
 	f.m.s.applying.RLock()
 	defer f.m.s.applying.RUnlock()
 	err := errors.Join(f.m.s.db.Restore(r), r.Close())
@@ -133,7 +134,7 @@ func (p *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (p *fsmSnapshot) Release() { p.snap.Release() }
 
-// stoppable ends a long write when the store is closed.
+// stoppable is a writer that fails with ErrClosed once stop is closed, so that a long copy cannot delay shutdown.
 type stoppable struct {
 	w    io.Writer
 	stop <-chan struct{}

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// fillBatch is the batch size for applying skipped entries.
+// fillBatch is how many entries fsm.fill and data.applyLog read from the log and apply at once.
 const fillBatch = 64
 
 // fill applies any commands that raft skipped between the applied index and the given index. A gap usually holds only

@@ -35,9 +35,9 @@ func (n *Node) TryLock(ctx context.Context, name string) (*Lock, error) {
 	return s.locks.Acquire(ctx, name, false)
 }
 
-// Once elects one caller in the cluster to run a job for a slot. It returns true once per slot, and never again for
-// that slot or one that sorts before it. Slots are compared as strings; RFC 3339 times in UTC, truncated to the job's
-// period, work well.
+// Once elects one caller in the cluster to run a job. slot identifies one run of the job, such as its scheduled time.
+// Once returns true for one call, and never again for that slot or one that sorts before it. Slots are compared as
+// strings; RFC 3339 times in UTC, truncated to the job's period, work well.
 //
 // After an error, the slot may have been assigned to this caller anyway. No node runs the job then, so the next run
 // must make up for essential work. The error codes are no_leader, outcome_unknown and bad_request.
@@ -59,7 +59,8 @@ func (n *Node) LastRun(job string) (slot, server string, err error) {
 	return s.locks.LastRun(job)
 }
 
-// startLocking starts the lock manager. This node opens no session until it first takes a lock.
+// startLocking starts the lock manager, which also releases the locks that this node held before it restarted. The node
+// opens no lock session until it first takes a lock.
 func (s *store) startLocking() {
 	timing := lock.DefaultTiming()
 	if s.cfg.locks != nil {

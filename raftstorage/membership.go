@@ -60,7 +60,7 @@ type host interface {
 	call(ctx context.Context, address, method string, in, out any) error
 	callLeader(ctx context.Context, method string, in, out any) error
 
-	later(job func())                   // runs a job that restarts raft, outside raft's goroutines
+	later(job func())                   // runs job in its own goroutine, so that it can restart raft
 	restart(between func() error) error // stops raft, calls the function, and starts raft again
 	bootstrapAs(servers []raft.Server) error
 	dropCluster(joining string) error
@@ -88,15 +88,15 @@ type membership struct {
 
 	forming   atomic.Bool            // a bootstrap is in progress
 	joining   atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
-	joinNow   chan struct{}          // wakes the loop that joins and sends the pulse
+	joinNow   chan struct{}          // wakes maintainMembership, to join or report status now
 	mu        sync.Mutex
 	extra     []string // addresses from Node.Join
 	target    string   // the cluster that this node asked to join; not persisted
 	removed   bool
 	confirmed bool   // a leader has confirmed membership since this process started
-	replaced  string // why this process was superseded, or ""
-	doubted   bool   // the leader has reported this process as superseded once; a second report confirms it
-	told      string // the problem that the leader reports for this server
+	replaced  string // why this process must stop using its server ID, or ""
+	doubted   bool   // a peer has sent echo.ReplacedBy once; a second such response sets replaced
+	told      string // why the leader cannot reach or does not promote this server, or ""
 }
 
 func (s *store) newMembership() *membership {
@@ -129,8 +129,8 @@ func (ms *membership) methods() map[string]method {
 	return all
 }
 
-// allowsOtherClusters reports whether servers of other clusters may call the named method. These methods let a caller
-// discover that it is in a different cluster.
+// allowsOtherClusters reports whether servers of other clusters may call the named RPC. They need these RPCs to find
+// out that this server is in a different cluster.
 func allowsOtherClusters(name string) bool {
 	return name == "hello" || name == methodPulse || name == "join"
 }
@@ -184,12 +184,13 @@ type memberRecord struct {
 	Role    MemberRole `json:"role"` // Voter or Edge, as configured
 	Version string     `json:"version,omitempty"`
 	Level   int        `json:"level"`
-	// Nonce identifies the member's current process, and Before holds the nonces of its earlier processes.
+	// Nonce is a random ID of the member's current process, and Before holds the nonces of its earlier processes. An
+	// earlier process that is still running reveals that the data directory was copied.
 	Nonce  string   `json:"nonce"`
 	Before []string `json:"before,omitempty"`
 }
 
-// noncesKept is how many earlier processes of a member are remembered.
+// noncesKept limits how many process IDs (nonces) are kept per member, in memberRecord.Before and in [confirmed].
 const noncesKept = 32
 
 func memberKey(id string) resource.Key { return resource.Key{Kind: state.Member, Name: id} }

@@ -6,9 +6,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// handleOtherCluster handles a server from the join list that is in another cluster. If this server has no user data,
-// it discards its own cluster and joins that one. If neither server has data, the server with the higher cluster ID
-// joins the other.
+// handleOtherCluster is called when server g, from the join list, turns out to be in another cluster. If this server
+// has no peers and no user data, it discards its own cluster and joins g's. If g has no peers or user data either, only
+// the server with the higher cluster ID does so.
 func (ms *membership) handleOtherCluster(g nodeInfo) {
 	c, servers := ms.clusterConfig(), ms.servers()
 	if c == nil || len(c.Join) == 0 || len(servers) != 1 || !g.Member || g.Cluster == "" || ms.db.ClusterID() == "" {
@@ -38,7 +38,8 @@ func (ms *membership) cannotJoin(err error) {
 	}
 }
 
-// mayDrop returns an error if this server's cluster has other members or user data.
+// mayDrop checks whether this server may discard its own cluster to join that of server g. It returns an error if its
+// own cluster has other members or user data.
 func (ms *membership) mayDrop(g nodeInfo) error {
 	own := ms.db.ClusterID()
 	switch {

@@ -53,7 +53,7 @@ func (h formHost) Begin(p form.Proposal) error {
 	ms.log().Info("bootstrapping a new cluster", zap.String("cluster", p.Cluster), zap.Int("servers", len(servers)))
 	ms.later(func() {
 		defer ms.forming.Store(false)
-		// The proposal may have been withdrawn meanwhile; then Begin fails.
+		// Pledge.Begin fails if p was withdrawn before this goroutine could stop raft.
 		err := ms.restart(func() error {
 			return ms.pledge.Begin(p.Cluster, func() error { return ms.bootstrapAs(servers) })
 		})

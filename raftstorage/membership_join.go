@@ -63,7 +63,8 @@ func (ms *membership) isReplaced() bool {
 	return ms.replaced != ""
 }
 
-// arrived clears the join status and the bootstrap promises once this server is in its cluster.
+// arrived is called once this server is in its cluster. It clears ms.joining and the stored promise to join that
+// cluster, which is no longer needed.
 func (ms *membership) arrived() {
 	ms.joining.Store(new(string))
 	if ms.db.ClusterID() == "" || ms.pledge.Promises().Recovering != "" {

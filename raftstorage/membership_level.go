@@ -74,8 +74,8 @@ func (ms *membership) upgradeHint(level int) string {
 	return strings.Join(steps, "; ")
 }
 
-// askLevel returns the highest level that all servers of a new cluster support, or 0 if any server has never responded.
-// For a server that has died since the bootstrap it uses the level last reported.
+// askLevel queries the servers of a new cluster, and returns the highest feature level that they all support. For a
+// server that does not respond, it uses the level from an earlier response. If there is none, askLevel returns 0.
 func (ms *membership) askLevel(ctx context.Context) int {
 	servers := ms.servers()
 	infos, errs := ms.askMembers(ctx, servers)
@@ -106,7 +106,8 @@ func (ms *membership) awaitLevel(ctx context.Context, level int) error {
 	return err
 }
 
-// levelMayRise reports whether the cluster may soon reach level: all members support it, or some have not reported yet.
+// levelMayRise reports whether the cluster may soon reach the given feature level. That is the case if all members
+// support it, or if some member has not reported its level yet.
 func (ms *membership) levelMayRise(level int) bool {
 	records, _, err := ms.records()
 	if err != nil {
@@ -123,7 +124,7 @@ func (ms *membership) allSupport(level int) bool {
 	return err == nil && ms.usedLevel() >= level && ms.commonLevel(ms.servers(), records) >= level
 }
 
-// commonLevel returns the highest level that all servers support, or 0 if one has not reported yet.
+// commonLevel returns the highest feature level that all servers support, or 0 if one has no member record yet.
 func (ms *membership) commonLevel(servers []raft.Server, records map[string]memberRecord) int {
 	common := ms.level
 	for _, server := range servers {

@@ -46,7 +46,8 @@ func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]
 	return infos, errs
 }
 
-// describe builds a Member from a server's record and its query result.
+// describe builds the Member for server. g and err are the result of querying that server. leader is the leader's
+// status report, or the zero value if no leader responded.
 func describe(server raft.Server, record memberRecord, g nodeInfo, err error, leader nodeInfo) Member {
 	m := Member{
 		ID: string(server.ID), Name: record.Name, Version: record.Version, Level: record.Level,

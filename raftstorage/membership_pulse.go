@@ -21,7 +21,7 @@ import (
 // fields, so the leader queries them for the missing fields.
 const methodPulse = "announce"
 
-// echo is the response to a pulse.
+// echo is the response to a pulse, a member's periodic status report. The embedded nodeInfo describes the responder.
 type echo struct {
 	nodeInfo
 	// Known holds the responder's last known addresses of other servers.
@@ -31,7 +31,7 @@ type echo struct {
 	Decided bool `json:"decided,omitempty"`
 	// Gone is true if the caller is not a member.
 	Gone bool `json:"gone,omitempty"`
-	// ReplacedBy says why the calling process was superseded, or is "".
+	// ReplacedBy says why the calling process must stop using its server ID, or is "".
 	ReplacedBy string `json:"replaced_by,omitempty"`
 	// Compared is true if the leader could compare the caller's state with its own. Diverged describes the difference,
 	// if any.
@@ -39,8 +39,8 @@ type echo struct {
 	Diverged string `json:"diverged,omitempty"`
 }
 
-// pulse sends this server's status to the leader. If there is none, or this server is the only member, it sends to all
-// known addresses, including those learned from the responses.
+// pulse sends this server's status to the leader. If there is no leader, or this server is the only member, the status
+// goes to all known addresses, including those learned from the responses.
 func (ms *membership) pulse(ctx context.Context) {
 	l, _ := ms.leading.get()
 	switch {
@@ -65,7 +65,8 @@ func (ms *membership) pulse(ctx context.Context) {
 	}
 }
 
-// places returns every address at which a member may be, without duplicates.
+// places returns every address at which a member may be, without duplicates. It combines listed (the resolved join
+// list) with the addresses from status reports, the raft configuration and the member records.
 func (ms *membership) places(listed []string) []string {
 	addresses := slices.Clone(listed)
 	for _, server := range ms.servers() {
@@ -109,7 +110,8 @@ func (ms *membership) tell(ctx context.Context, addresses []string) {
 	}
 }
 
-// heard processes the response to a pulse.
+// heard processes a peer's response to this server's status report. It records the addresses that the peer knows, and
+// reacts if this server was removed, has lost its ID to another process, or has diverged from the leader's state.
 func (ms *membership) heard(ctx context.Context, a echo) {
 	if a.ID == "" {
 		return
@@ -145,8 +147,8 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	case a.Gone && !wasRemoved:
 		ms.log().Warn("this server was removed from its cluster; serving its last known state", zap.String("cluster", a.Cluster))
 	case first:
-		// This is the first response to say that this process was superseded. Confirm that with another pulse before
-		// stopping raft, because a leader that runs DGate's first release sometimes sets ReplacedBy wrongly.
+		// This is the first response to say that this process must give up its server ID. Ask again before stopping
+		// raft, because a leader that runs DGate's first release sometimes sets ReplacedBy wrongly.
 		wake(ms.joinNow)
 	case a.ReplacedBy != "":
 		ms.supersede(a.ReplacedBy)

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// removal is the body of a remove or transfer request.
+// removal is the body of the RPCs that remove a member and that transfer leadership. ID is a server's ID or name.
 type removal struct {
 	ID    string `json:"id"`
 	Force bool   `json:"force,omitempty"`
@@ -28,13 +28,15 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 	return ms.callLeader(ctx, "remove", removal{id, force}, nil)
 }
 
-// serveRemoved triggers a pulse, from which this server learns of its removal.
+// serveRemoved handles the leader's notice that this server was removed. It only triggers an immediate status report;
+// the response to that report confirms the removal.
 func (ms *membership) serveRemoved(context.Context, peer.Identity, *http.Request) (any, error) {
 	wake(ms.joinNow)
 	return struct{}{}, nil
 }
 
-// outside returns an error if this server was removed or superseded and so is read-only.
+// outside returns an error if this server is read-only because it was removed from its cluster, or because another
+// process has taken over its server ID.
 func (ms *membership) outside() error {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
@@ -96,7 +98,7 @@ func (ms *membership) leave(ctx context.Context) error {
 	}
 	ms.yieldLocks(ctx)
 	ms.mu.Lock()
-	ms.confirmed = true // otherwise this node would rejoin when it learns of its removal
+	ms.confirmed = true // otherwise, with LeaveOnExit, membership.heard would rejoin the cluster
 	ms.mu.Unlock()
 	if err := ms.remove(ctx, string(ms.id()), false); err != nil && resource.CodeOf(err) != resource.NotFound {
 		return err

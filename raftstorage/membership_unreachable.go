@@ -33,7 +33,7 @@ func apart(err error, sourceHost, address string) string {
 	return fmt.Sprintf(callsFrom+"%s, but cannot be reached at %s (%v): open the port there, or set advertise", sourceHost, address, withoutAddress(err))
 }
 
-// recordSource wraps run to record the source host of calling members.
+// recordSource wraps the RPC handler run, so that a calling member's IP address is saved in contact.from.
 func (ms *membership) recordSource(run method) method {
 	return func(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
 		_, member := findServer(ms.servers(), from.ServerID)
@@ -69,7 +69,8 @@ func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
 	return ""
 }
 
-// noteReportedProblem records the problem that the leader reports for this server.
+// noteReportedProblem saves in ms.told why the leader cannot reach or does not promote this server. It does nothing
+// unless g is the leader's status report.
 func (ms *membership) noteReportedProblem(g nodeInfo) {
 	if g.ID != g.Leader {
 		return
@@ -131,9 +132,9 @@ func (ms *membership) waiting() string {
 	return why + "; the leader says: " + ms.told
 }
 
-// ignoresReport reports whether a follower should ignore the status report g because its nonce differs from the one in
-// the sender's member record. The sender is then a different process, and only the leader decides whether it may take
-// over the member's ID. While there is no leader, no report is ignored.
+// ignoresReport reports whether this follower should ignore the status report g, because the sending process (g.Nonce)
+// is not the one in the member's record. Only the leader decides whether a new process may take over a member's ID.
+// While there is no leader, no report is ignored.
 func (ms *membership) ignoresReport(record memberRecord, g nodeInfo) bool {
 	l, _ := ms.leading.get()
 	return l.known() && record.Nonce != "" && record.Nonce != g.Nonce
@@ -148,7 +149,8 @@ func (c contact) calledFrom() string {
 	return ""
 }
 
-// apartFrom returns the problems of servers, of any role, that are running but unreachable.
+// apartFrom returns, by server ID, the reason why each running but unreachable server cannot be reached. It covers both
+// voters and non-voters, but omits self.
 func apartFrom(servers []candidate, self raft.ServerID) map[string]string {
 	found := map[string]string{}
 	for _, c := range servers {

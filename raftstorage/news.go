@@ -14,7 +14,7 @@ import (
 // logLeaderChanges logs leader changes, and warns when there has been no leader for so long that writes are rejected.
 func (m *raftNode) logLeaderChanges(ctx context.Context) {
 	var last leader
-	told := false // the lack of a leader was logged
+	told := false // whether the "no leader" warning has been logged for this outage
 	for {
 		now, changed := m.s.leading.get()
 		var late <-chan time.Time

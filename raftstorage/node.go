@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Errors of a node that is not in use.
+// Errors of a node that is closed or not open yet.
 var (
 	// ErrClosed is wrapped by the errors of calls made after Close.
 	ErrClosed = errors.New("the store is closed")

@@ -34,7 +34,8 @@ func (n *nudges) add(id raft.ServerID, index uint64) {
 	wake(n.wake)
 }
 
-// take removes and returns the pending nudges of servers that are not busy.
+// take removes and returns the pending commit indexes, by server. It skips the servers in busy, to which a notification
+// is still being sent.
 func (n *nudges) take(busy map[raft.ServerID]bool) map[raft.ServerID]uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -48,7 +49,7 @@ func (n *nudges) take(busy map[raft.ServerID]bool) map[raft.ServerID]uint64 {
 	return taken
 }
 
-// nudge sends pending nudges, one message at a time to each server.
+// nudge sends the commit notifications queued in m.nudges until ctx is done. At most one is in flight per follower.
 func (m *raftNode) nudge(ctx context.Context) {
 	var sending sync.WaitGroup
 	defer sending.Wait()

@@ -53,7 +53,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 		}
 	}
 	if s.membership.usedLevel() < state.LevelTrials {
-		cmd.Origin = nil // some members may not support history
+		cmd.Origin = nil // members below this level cannot store the author of a change
 	}
 	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
 		return state.Outcome{}, err
@@ -79,8 +79,8 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	return outcome, err
 }
 
-// waitForClusterID waits until the cluster's first command is applied here. Until then not even the default namespace
-// exists.
+// waitForClusterID waits until this node has applied [store.firstCommand], which sets the cluster ID. Other writes must
+// wait for that command, because it also creates the default namespace.
 func (s *store) waitForClusterID(ctx context.Context) error {
 	if s.db.ClusterID() != "" {
 		return nil
@@ -129,7 +129,8 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		outcome, err := s.tryWith(ctx, l, cmd, data)
 		switch {
 		case err == nil && errors.Is(outcome.Err, state.ErrChunksMissing):
-			// The state evicted this command's buffered chunks to make room for other large commands. Send it again.
+			// A large command is split across log entries, which the state machine buffers. It evicted this command's
+			// entries to make room for other large commands, so send the command again.
 			err = outcome.Err
 		case err == nil && doubt == nil && errors.Is(outcome.Err, state.ErrForgotten):
 			// The command was rejected as too old to deduplicate, because this node is far behind. All earlier attempts
@@ -151,8 +152,8 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		if ctx.Err() != nil || s.stopped() {
 			return giveUp(err)
 		}
-		// Back off using ctx, not waiting: after an unknown outcome, retries can outlast waiting, and an expired
-		// context would skip the pause.
+		// Pause with ctx rather than with the waiting context. After an unknown outcome, retries can continue past that
+		// context's deadline, and an expired context would skip the pause.
 		s.leading.other(ctx, l, pause)
 		if doubt == nil && waiting.Err() != nil {
 			return giveUp(err)
@@ -229,8 +230,8 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	if err := s.writable(); err != nil {
 		return nil, err
 	}
-	// Wait for the command's feature level instead of rejecting it at once. The sender may already have applied the
-	// entry that raises the level, while this leader has not.
+	// Wait for the cluster to reach the feature level that cmd needs, instead of rejecting cmd at once. The sender may
+	// already have applied the entry that raises the level, while this leader has not.
 	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
 		return nil, err
 	}
@@ -276,7 +277,8 @@ func unknownOutcome(err error) error {
 	}
 }
 
-// firstCommand sets the cluster ID, the default namespace and the initial feature level.
+// firstCommand proposes the first command of a new cluster, which sets the cluster ID and the initial feature level,
+// and creates the default namespace.
 func (s *store) firstCommand(ctx context.Context) error {
 	op, err := state.Put(&resource.Namespace{Name: resource.DefaultNamespace, Tags: []string{"default"}}, state.Condition{})
 	if err != nil {

@@ -37,16 +37,17 @@ type raftNode struct {
 	ended   chan struct{} // closed when raft and all goroutines have exited
 	endOnce sync.Once
 
-	ready        chan struct{} // closed after this node's first barrier as leader
+	ready        chan struct{} // closed once this node, as leader, has first applied its whole log
 	readyOnce    sync.Once
 	led          atomic.Bool               // this node has been leader, so it no longer needs the short startup timeouts
-	settled      atomic.Uint64             // the last term in which this node completed a barrier as leader
+	settled      atomic.Uint64             // the last term in which this node, as leader, applied all earlier entries
 	transferring atomic.Bool               // a leadership transfer is in progress
 	stuckSince   atomic.Pointer[time.Time] // when raft began to reject proposals because of a transfer, or nil
 	restarting   atomic.Bool               // a restart for a stuck transfer has begun
 }
 
-// startMember starts raft. If c is nil it uses an in-memory transport.
+// startMember starts raft and its background loops on p's port. If c is nil, the node is standalone and uses an
+// in-memory transport.
 func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	conf, err := s.configuration()
 	if err == nil {
@@ -173,7 +174,8 @@ func (m *raftNode) servers() []raft.Server {
 	return future.Configuration().Servers
 }
 
-// checkServers rejects a log that belongs to another server.
+// checkServers returns an error if this node is standalone and its raft configuration lists only another server, which
+// means that the log belongs to that server.
 func (m *raftNode) checkServers() error {
 	servers := m.servers()
 	if len(servers) == 1 && servers[0].ID != m.s.id() && !m.networked {

@@ -12,7 +12,7 @@ import (
 // if storage is failing, or after finishTime in case the disk hangs.
 func (m *raftNode) finish() {
 	if m.ending.Swap(true) {
-		return // already stopped; raft resolves nothing more
+		return // finish has already run, and a stopped raft would never complete the barrier below
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishTime)
 	defer cancel()
@@ -42,7 +42,7 @@ func (m *raftNode) finish() {
 	}
 }
 
-// finishTime is the timeout of raftNode.finish. Futures that are still pending afterward are never resolved.
+// finishTime is the timeout of raftNode.finish. Raft never completes proposals that are still queued when it stops.
 const finishTime = 5 * time.Second
 
 // end stops raft and m's goroutines, waiting up to the shutdown timeout.

@@ -10,7 +10,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// runLeader initializes a new leader and then runs its duties.
+// runLeader runs when this node becomes leader. It applies the entries of earlier terms, assigns a cluster ID if there
+// is none, and then runs the leader's background loops until ctx is done.
 func (m *raftNode) runLeader(ctx context.Context) {
 	for _, step := range []func(context.Context) error{m.settle, m.nameCluster} {
 		for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
@@ -55,7 +56,7 @@ func (m *raftNode) settle(ctx context.Context) error {
 	return nil
 }
 
-// nameCluster proposes the cluster's first command if there is no cluster ID yet.
+// nameCluster assigns the cluster an ID if it has none yet; see [store.firstCommand].
 func (m *raftNode) nameCluster(ctx context.Context) error {
 	if m.s.db.ClusterID() != "" {
 		return nil
@@ -63,8 +64,8 @@ func (m *raftNode) nameCluster(ctx context.Context) error {
 	return m.s.firstCommand(ctx)
 }
 
-// correctAddress updates this leader's address in the configuration. A formerly standalone node has only [localAddress]
-// there.
+// correctAddress writes this leader's advertised address to the raft configuration if it differs. For example, a
+// formerly standalone node is still listed with the placeholder [localAddress].
 func (m *raftNode) correctAddress(context.Context) error {
 	if !m.networked {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// try proposes the entries of one command in order and waits for the last one.
+// try submits one command to raft, without retrying, and waits for its outcome. entries holds the command's log entries
+// in order; a large command has several (see [state.Split]).
 func (m *raftNode) try(ctx context.Context, entries [][]byte) (state.Outcome, error) {
 	type answer struct {
 		outcome state.Outcome
@@ -49,8 +50,8 @@ func (m *raftNode) try(ctx context.Context, entries [][]byte) (state.Outcome, er
 	}
 }
 
-// stuck tracks how long raft has rejected proposals because of a leadership transfer. A transfer can hang forever, so
-// raft is restarted after three election timeouts.
+// stuck is called with the result of each proposal. A leadership transfer can hang forever, so stuck restarts raft once
+// proposals have failed with ErrLeadershipTransferInProgress for three election timeouts.
 func (m *raftNode) stuck(err error) {
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		m.stuckSince.Store(nil)

@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// ready waits until the store is usable. A new store waits for its first command. An existing store is readable at once
-// if its state matches its log, even without a leader. Otherwise it gets a short time to catch up, and is then served
-// as is.
+// ready waits until the store is usable. A new store waits until it has a cluster ID. An existing store that has
+// applied its whole log is readable at once, even without a leader. One with unapplied entries gets a short time to
+// catch up, and is then served as is.
 //
 // A storage failure ends the wait. An existing store then keeps retrying in the background, but a new store has nothing
 // to serve and fails to open.
@@ -73,8 +73,8 @@ func (s *store) waitForCluster(ctx context.Context, atMost time.Duration) error 
 	return nil
 }
 
-// caughtUp waits until this node has applied all committed entries. A cluster member needs a leader for that, and uses
-// a shorter timeout.
+// caughtUp waits until this node has applied all committed entries. In a multi-node cluster that requires a leader,
+// which may not exist, so the wait is limited to catchUpMember.
 func (s *store) caughtUp(ctx context.Context) error {
 	atMost := s.cfg.timing.catchUp
 	if len(s.raftNode.Load().servers()) > 1 {

@@ -79,7 +79,8 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 	return nil
 }
 
-// finishRecovery commits the new ID of a recovered cluster. It is retried until it succeeds, across restarts.
+// finishRecovery completes a pending [Node.Recover] by committing the new cluster ID. The leader's background loop
+// calls it until it succeeds, even after a restart.
 func (s *store) finishRecovery(ctx context.Context) error {
 	ms := s.membership
 	id := s.pledge.Promises().Recovering

@@ -14,8 +14,8 @@ import (
 )
 
 // Rejoined returns nil if a rolling restart may continue with the next node. This node must have applied all committed
-// entries, and must be a voter if the cluster needs its vote. Rejoined also returns nil if no peer can write either,
-// for example without a quorum or with full disks.
+// entries, and must be a voter if the cluster needs its vote. Rejoined also returns nil if neither this node nor any
+// peer can write, for example because there is no quorum or all disks are full.
 func (n *Node) Rejoined(ctx context.Context) error {
 	s, err := n.current()
 	if err != nil {
@@ -53,7 +53,8 @@ func (ms *membership) awaitsPromotion() bool {
 	return !votes && ms.told != spareProblem(len(voters))
 }
 
-// checkLeaderless returns an error if the cluster may be working without this node.
+// checkLeaderless is called when this node has no leader or cannot write. It queries the peers, and returns an error if
+// they may have a working cluster without this node.
 func (ms *membership) checkLeaderless(ctx context.Context, join []string) error {
 	resolving, cancel := context.WithTimeout(ctx, ms.timing.ask/2)
 	defer cancel()

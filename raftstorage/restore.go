@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	// maxBackup bounds a backup that is restored, in bytes.
+	// maxBackup is the size of the largest backup that Restore accepts, in bytes.
 	maxBackup = 4 << 30
-	// partsInFlight is how many parts of a backup are proposed at once.
+	// partsInFlight is how many backup chunks (parts) are uploaded to the raft log concurrently.
 	partsInFlight = 4
-	// restorePatience is how long one part, or the final command, is retried.
+	// restorePatience is how long Restore retries uploading one chunk, or proposing the command that applies them all.
 	restorePatience = time.Minute
 	// restoreLock names the lock that is held during a restore.
 	restoreLock = "dgate/restore"
-	// partsAtOnce is how many parts one command deletes.
+	// partsAtOnce is how many uploaded backup chunks one command deletes.
 	partsAtOnce = 500
 )
 
@@ -54,7 +54,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	return errors.Join(err, f.discard())
 }
 
-// restoreFrom spools a backup, verifies it, and restores it.
+// restoreFrom copies the backup in r to the temporary file f, verifies it, and restores it.
 func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader) error {
 	sum := sha256.New()
 	size, err := io.Copy(io.MultiWriter(&stoppable{withContext(ctx, f), s.stop}, sum), io.LimitReader(r, maxBackup+1))
@@ -104,13 +104,14 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	return nil
 }
 
-// restorer appends backups to the log and deletes the parts of abandoned restores.
+// restorer uploads a backup to the raft log in chunks, which are stored as [state.Part] records. It also deletes the
+// chunks that abandoned restores leave behind.
 type restorer struct {
 	*data
 	propose func(context.Context, state.Command) (state.Outcome, error)
 }
 
-// tidyEvery is how often a leader looks for abandoned parts.
+// tidyEvery is how often the leader looks for backup chunks left by abandoned restores.
 const tidyEvery = 10 * time.Second
 
 // unlockRestore releases the restore lock. After a failure the lock manager keeps retrying.
@@ -150,7 +151,7 @@ func verifyBackup(f *spool) (header state.SnapshotHeader, counts map[string]int,
 	return header, counts, nil
 }
 
-// sendParts appends a backup to the log in parts.
+// sendParts splits backup into chunks of [state.PartSize] bytes and proposes each as a separate command.
 func (r *restorer) sendParts(ctx context.Context, restore *state.Restore, backup io.Reader) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -202,8 +203,8 @@ func (r *restorer) insist(ctx context.Context, do func(context.Context) error) e
 	}
 }
 
-// endRestore proposes the command that applies the uploaded parts. Applying can take longer than the proposal timeout.
-// So after an error, endRestore checks whether the restore has succeeded anyway.
+// endRestore proposes the command that replaces all user data with the uploaded backup. Applying that command can take
+// longer than the proposal timeout, so after an error, endRestore checks whether the restore has succeeded anyway.
 func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore) error {
 	origin := state.OriginOf(ctx)
 	return s.restorer.insist(ctx, func(ctx context.Context) error {
@@ -221,8 +222,8 @@ func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore)
 	})
 }
 
-// clearParts deletes the parts of abandoned restores. The caller holds the restore lock, so every stored part is
-// abandoned, including any that arrived late.
+// clearParts deletes all uploaded backup chunks. The caller must hold the restore lock, so every stored chunk belongs
+// to an abandoned restore, even one committed after that restore ended.
 func (r *restorer) clearParts(ctx context.Context) error {
 	old, err := r.deletePartOps("")
 	if err != nil {
@@ -231,10 +232,10 @@ func (r *restorer) clearParts(ctx context.Context) error {
 	return r.deleteParts(ctx, old)
 }
 
-// tidyParts deletes the parts of abandoned restores unless a restore is running.
+// tidyParts deletes the backup chunks left by abandoned restores. It does nothing while a restore is running.
 func (r *restorer) tidyParts(ctx context.Context) error {
-	// Check the lock and list the parts in one read transaction. Otherwise, a restore could start between the two
-	// reads, and its parts would be deleted.
+	// Check the restore lock and list the chunks in one read transaction. Otherwise, a restore could start between the
+	// two reads, and its chunks would be deleted.
 	var old []state.Op
 	err := r.db.View(func(reader *state.Reader) error {
 		_, locked, err := reader.Get(lock.Key(restoreLock))
@@ -250,7 +251,7 @@ func (r *restorer) tidyParts(ctx context.Context) error {
 	return r.deleteParts(ctx, old)
 }
 
-// tidy runs tidyParts periodically while this node leads.
+// tidy periodically deletes the backup chunks left by abandoned restores. It runs only on the leader.
 func (r *restorer) tidy(ctx context.Context) {
 	for sleep(ctx, tidyEvery) {
 		if err := r.tidyParts(ctx); err != nil && ctx.Err() == nil {
@@ -259,7 +260,7 @@ func (r *restorer) tidy(ctx context.Context) {
 	}
 }
 
-// deletePartOps returns the operations that delete the parts of one backup, or of all if id is "".
+// deletePartOps returns the operations that delete the backup chunks uploaded by restore id, or all chunks if id is "".
 func (r *restorer) deletePartOps(id string) (ops []state.Op, err error) {
 	err = r.db.View(func(reader *state.Reader) (err error) {
 		ops, err = deletePartOpsIn(reader, id)
@@ -278,7 +279,8 @@ func deletePartOpsIn(r *state.Reader, id string) (ops []state.Op, err error) {
 	return ops, nil
 }
 
-// dropParts deletes the parts of a failed restore. If that fails too, the leader or the next restore does it.
+// dropParts deletes the backup chunks uploaded by the failed restore id. If it cannot, [restorer.tidy] or the next
+// restore deletes them.
 func (r *restorer) dropParts(id string) {
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.propose)
 	defer cancel()

@@ -17,14 +17,15 @@ type wireError struct {
 	Cause   string           `json:"cause,omitempty"`
 }
 
-// wireFieldError is a field error including the details that API clients do not see.
+// wireFieldError is the RPC form of a [resource.FieldError]. It adds Sentence and Of, which are omitted from the JSON
+// that API clients see.
 type wireFieldError struct {
 	resource.FieldError
 	Sentence string       `json:"sentence,omitempty"`
 	Of       resource.Key `json:"of,omitzero"`
 }
 
-// wireOp is the error of one operation.
+// wireOp is the RPC form of a [state.OpError].
 type wireOp struct {
 	Op    int          `json:"op"`
 	Key   resource.Key `json:"key"`

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Status is what a node knows about itself and its group.
+// Status is what a node knows about itself and its cluster.
 type Status struct {
 	// ID is the server ID, which is generated when the data directory is created.
 	ID string
@@ -30,7 +30,7 @@ type Status struct {
 	LastIndex uint64
 	// Applied is the last entry that the state contains.
 	Applied uint64
-	// Hash is the rolling hash of all changes; equal on all nodes at equal index.
+	// Hash is the rolling hash of all applied changes. Nodes with the same Applied index should have the same Hash.
 	Hash string
 	// StorageFailed says what cannot be read or written at the moment, or "".
 	StorageFailed string
@@ -53,10 +53,11 @@ type Status struct {
 	Removed bool
 	// Superseded is true if another process has taken over this server ID, using a copy of the data directory.
 	Superseded bool
-	// Elsewhere is set if there is no leader and other members were recovered into another cluster without this node.
+	// Elsewhere describes the members that [Node.Recover] has moved to a new cluster without this node. It is "" if
+	// there are none, or if this node has a leader.
 	Elsewhere string
-	// Apart explains why this node has no leader although peers are running: credentials are rejected, or they cannot
-	// reach this node. Otherwise it is "".
+	// Apart explains why this node has no leader although peers are running: either this node and its peers reject each
+	// other's credentials, or the leader cannot connect to this node. Otherwise it is "".
 	Apart string
 	// Diverged describes how this node's state differs from the leader's, or is "". A diverged state is replaced with a
 	// copy of the leader's.

@@ -29,13 +29,13 @@ type store struct {
 	standstill  atomic.Pointer[string] // why raft does not run, see revive
 	reviving    atomic.Bool
 
-	applying  sync.RWMutex // write-locked while the state is replaced
+	applying  sync.RWMutex // read-locked to apply entries; write-locked while resync replaces the state
 	session   [8]byte      // random first half of every command ID
 	counter   counter      // generates the second half of command IDs and limits commands in flight
 	leading   leadership
 	addresses wire.Addresses
 	diverged  atomic.Pointer[string]
-	copied    time.Time // last resync attempt
+	copied    time.Time // when this node last tried to copy the leader's state
 	strangers silence   // rate-limits logs about servers of other clusters
 	stopOnce  sync.Once
 	wg        sync.WaitGroup // goroutines that exit when the stop channel is closed
@@ -121,7 +121,7 @@ func (s *store) close() error {
 	stopped := true
 	s.stopOnce.Do(func() { close(s.stop) })
 	s.leading.end()
-	s.configuring.Lock() // never unlocked, so that nothing restarts
+	s.configuring.Lock() // never unlocked, so that raft cannot be restarted
 	if m := s.raftNode.Load(); m != nil {
 		if err := m.end(); err != nil {
 			errs, stopped = append(errs, err), false

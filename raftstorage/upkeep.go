@@ -37,8 +37,8 @@ func (d *data) logGrew(entries, bytes int) {
 	}
 }
 
-// restored records the snapshot that the log continues from. The snapshot's time is parsed from its ID, because raft
-// stores it nowhere else.
+// restored records the index and time of the snapshot found at startup. The time is parsed from the snapshot's ID,
+// because raft stores it nowhere else.
 func (u *upkeep) restored(meta *raft.SnapshotMeta) {
 	u.snapshotIndex.Store(meta.Index)
 	if ms, err := strconv.ParseInt(meta.ID[strings.LastIndexByte(meta.ID, '-')+1:], 10, 64); err == nil {
@@ -62,7 +62,8 @@ func (u *upkeep) trailing() uint64 {
 	return uint64(min(max(trailingBytes/max(bytes/entries, 1), minTrailing), maxTrailing))
 }
 
-// maintain tunes raft and takes size-triggered snapshots until ctx is done.
+// maintain takes a snapshot whenever the log has grown enough (see Config.SnapshotBytes), and keeps raft's settings up
+// to date with [raftNode.tune]. It runs until ctx is done.
 func (m *raftNode) maintain(ctx context.Context) {
 	s := m.s
 	var again <-chan time.Time
@@ -89,7 +90,8 @@ func (m *raftNode) maintain(ctx context.Context) {
 	}
 }
 
-// tune updates raft's trailing log count and timeouts.
+// tune updates how many log entries raft keeps after a snapshot. Once this node has been leader, tune also replaces the
+// short startup heartbeat and election timeouts with the normal ones.
 func (m *raftNode) tune() {
 	conf := m.raft.ReloadableConfig()
 	conf.TrailingLogs = m.s.upkeep.trailing()
@@ -104,8 +106,8 @@ func (m *raftNode) tune() {
 	}
 }
 
-// snapshot takes a snapshot, if there is something new. It fails early while storage is failing, because raft would
-// block.
+// snapshot takes a snapshot, unless no entries were applied since the last one. While storage is failing, it returns
+// that error without calling raft, which would block.
 func (m *raftNode) snapshot() error {
 	if err := m.s.storageFailure(); err != nil {
 		return err

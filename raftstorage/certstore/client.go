@@ -53,7 +53,7 @@ func Dial(ctx context.Context, dir string) (*Client, error) {
 	return c, nil
 }
 
-// Alive reports whether the other process still responds.
+// Alive reports whether the process that has the store open still responds.
 func (c *Client) Alive(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -131,7 +131,7 @@ func (c *Client) Unlock(ctx context.Context, name string) error {
 	defer cancel()
 	_, err := c.ask(ctx, "unlock", question{Lock: lock.id})
 	if closed := lock.body.Close(); errors.Is(err, ErrNobody) {
-		return nil // the lock is gone with the process
+		return nil // the process that held the lock for this client has exited
 	} else if err == nil {
 		err = closed
 	}
@@ -185,7 +185,8 @@ func (c *Client) ask(ctx context.Context, how string, q question) (answer, error
 	return a, err
 }
 
-// request sends a request. The caller closes body if it is not nil.
+// request sends q to the process that has the store open. how names the operation, such as "load". The caller must
+// close body if it is not nil, even after an error.
 func (c *Client) request(ctx context.Context, how string, q question) (a answer, body io.Closer, err error) {
 	data, err := json.Marshal(q)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// freshness runs a barrier before the reads that must not be stale. Concurrent callers share one barrier, so that
-// unauthenticated challenge requests cannot overload the leader.
+// freshness makes this node catch up with the leader (a barrier) before reads that must not be stale. Concurrent
+// callers share one barrier, so that unauthenticated ACME challenge requests cannot overload the leader.
 type freshness struct {
 	barrier func(ctx context.Context) error
 	written atomic.Int64 // time of the last local write, in nanoseconds since start
@@ -31,8 +31,8 @@ func (f *freshness) now() int64 {
 	return int64(time.Since(f.start))
 }
 
-// wrote records the time of a local write. Other nodes may be writing too, so check runs a barrier for every key until
-// the interval [recent] has passed.
+// wrote records the time of a write by this node. Other nodes may be writing too, so for the duration [recent],
+// [freshness.check] catches up with the leader for any key, not only for ACME challenges.
 func (f *freshness) wrote() { f.written.Store(f.now()) }
 
 // check waits for a barrier if name is an ACME challenge or this node has written recently. It returns true if a

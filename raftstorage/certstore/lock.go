@@ -15,7 +15,7 @@ import (
 // LockPrefix is prepended to the names of certmagic's locks.
 const LockPrefix = "cert/"
 
-// held tracks this node's locks, because certmagic unlocks by name.
+// held maps lock names to the locks that this node has acquired, because certmagic passes only the name to Unlock.
 type held struct {
 	mu      sync.Mutex
 	byName  map[string][]*raftstorage.Lock
@@ -23,8 +23,8 @@ type held struct {
 }
 
 // Lock implements [certmagic.Storage]. It blocks until the lock is acquired or ctx is done. Without a leader it fails
-// after 5 s, except for issuance locks: certmagic abandons an order if it cannot get the lock, so those keep waiting.
-// Other nodes can take the lock once this node has been silent for 20 s.
+// after 5 s. Locks for issuing a certificate keep waiting instead, because certmagic would abandon the ACME order.
+// Other nodes can take the lock once this node has been out of contact with the leader for 20 s.
 func (s *Storage) Lock(ctx context.Context, name string) error {
 	var k *raftstorage.Lock
 	acquire := func() (err error) {
@@ -81,9 +81,9 @@ func (h *held) nextUnlockTimeout() time.Duration {
 	return unlockTimeout
 }
 
-// RenewLockLease implements [certmagic.LockLeaseRenewer]. Locks last as long as their node's session, so there is
-// nothing to renew. A lost lock is reacquired: certmagic calls this before each issuance attempt and then checks
-// whether another node has finished the order.
+// RenewLockLease implements [certmagic.LockLeaseRenewer]. The node keeps its locks alive in the background, so a held
+// lock needs no renewal. A lost lock is reacquired. That is safe even if another node has issued the certificate
+// meanwhile, because certmagic checks for that after this call and before each issuance attempt.
 func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Duration) error {
 	lost, live := s.locks.state(name)
 	switch {

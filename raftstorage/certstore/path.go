@@ -54,7 +54,7 @@ func compare(a, b string) int {
 	return strings.Compare(strings.ReplaceAll(a, "/", "\x00"), strings.ReplaceAll(b, "/", "\x00"))
 }
 
-// isProbe reports whether name is one of certmagic's storage test keys.
+// isProbe reports whether name is a temporary key that certmagic writes and reads back to test the storage.
 func isProbe(name string) bool { return strings.HasPrefix(name, "rw_test_") }
 
 // isChallenge reports whether name is an ACME challenge token, which another node may read immediately.
@@ -63,7 +63,8 @@ func isChallenge(name string) bool {
 	return len(parts) > 3 && parts[0] == "acme" && parts[2] == "challenge_tokens"
 }
 
-// isPublic reports whether a value needs no encryption. Unknown keys are encrypted.
+// isPublic reports whether the value at the path name may be stored unencrypted. It returns false for unrecognized
+// paths.
 func isPublic(name string) bool {
 	top, _, nested := strings.Cut(name, "/")
 	switch top {

@@ -170,7 +170,7 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, q question, wait b
 	s.locks[id] = l
 	s.mu.Unlock()
 	reply(w, answer{OK: true, Lock: id})
-	_ = http.NewResponseController(w).Flush() // an error ends the request
+	_ = http.NewResponseController(w).Flush() // if the client is gone, r.Context() ends the wait below
 	select {
 	case <-l.back:
 	case <-r.Context().Done():

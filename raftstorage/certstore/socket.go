@@ -46,7 +46,7 @@ func listen(dir string) (l net.Listener, err error) {
 		if l, err = net.Listen("unix", path); err != nil { //nolint:noctx // does not block
 			return err
 		}
-		l.(*net.UnixListener).SetUnlinkOnClose(false) // by the time of Close, the /proc path may name another file
+		l.(*net.UnixListener).SetUnlinkOnClose(false) // path may be under /proc/self/fd and later name another file
 		if err := os.Chmod(path, 0o600); err != nil {
 			return errors.Join(err, l.Close())
 		}

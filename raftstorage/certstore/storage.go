@@ -42,9 +42,9 @@ const (
 
 const (
 	// recent is how long after a local write other nodes are assumed to be writing too. During that time, a lookup that
-	// finds nothing is retried after a read barrier.
+	// finds nothing catches up with the leader and tries again.
 	recent = 5 * time.Second
-	// checkTimeout is the timeout of a read barrier, and of a ping to the serving process.
+	// checkTimeout limits catching up with the leader before a read. It also limits a [Client]'s ping.
 	checkTimeout = 2 * time.Second
 	// unlockTimeout bounds the wait for an unlock, which then continues in the background.
 	unlockTimeout = 2 * time.Second
@@ -149,7 +149,8 @@ func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 	return nil, err
 }
 
-// Read is like Load but takes no CA lock. It is for callers that do not create missing values.
+// Read is like Load, but reports a missing CA file without taking the lock for creating that CA. It is for callers that
+// do not create missing values.
 func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 	name, err := clean(key)
 	if err != nil {
@@ -162,7 +163,7 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 		return nil, notExist("load", name)
 	}
 	challenge := isChallenge(name)
-	// For a challenge, catch up before the first read, because the local state may hold an outdated token.
+	// For an ACME challenge, catch up with the leader before reading, because this node may hold an outdated token.
 	if challenge {
 		s.fresh.check(ctx, name)
 	}
@@ -263,8 +264,8 @@ func notExist(op, name string) error { return pathError(op, name, fs.ErrNotExist
 
 func pathError(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
 
-// probes holds the values that certmagic writes before each order to test the storage. They are not replicated, because
-// acquiring the order's lock already proves that the cluster accepts writes.
+// probes holds, in memory, the values that certmagic writes to test the storage before it orders a certificate. They
+// are not replicated, because acquiring the lock for that order already proves that the cluster accepts writes.
 type probes struct {
 	mu     sync.Mutex
 	values map[string][]byte
@@ -313,7 +314,7 @@ const (
 	// storeTimeout is how long Store keeps trying to save a certificate. If it gives up, the certificate must be
 	// ordered again.
 	storeTimeout = time.Minute
-	// pause is the delay between attempts, each of which has already waited for a leader.
+	// pause is the delay between retryTransient's attempts. It can be short, as each attempt itself waits for a leader.
 	pause = 200 * time.Millisecond
 )
 

@@ -68,7 +68,8 @@ func (s *Storage) List(ctx context.Context, path string, recursive bool) ([]stri
 	return keys, nil
 }
 
-// list collects values and the directories that they are in.
+// list returns the sorted keys of the values and directories below prefix. Unless recursive is set, it returns only
+// direct children.
 func list(ctx context.Context, r *state.Reader, prefix string, recursive bool) (keys []string, err error) {
 	seen := map[string]bool{}
 	add := func(key string) {

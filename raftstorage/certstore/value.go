@@ -13,7 +13,7 @@ const (
 	sealed = 's' // encrypted by the keyring and bound to its path
 )
 
-// field is the field name passed to the keyring.
+// field is the field argument of [Keys.Seal] and [Keys.Open] for all stored values.
 const field = "value"
 
 // errFormat reports a value that is corrupt or was written by a newer version.

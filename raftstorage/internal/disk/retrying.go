@@ -27,7 +27,7 @@ type Options struct {
 	Stall  time.Duration            // an append that takes longer counts as a hung disk
 }
 
-// NewRetryingStore returns a store for one run of raft.
+// NewRetryingStore returns a RetryingStore that is usable until o.Stop is closed. Each restart of raft needs a new one.
 func NewRetryingStore(o Options) *RetryingStore { return &RetryingStore{Options: o} }
 
 // RetryingStore wraps raft's log and stable stores to keep storage errors from crashing the process. Raft panics in its
@@ -249,9 +249,9 @@ func (s *RetryingStore) Set(key, value []byte) error {
 	)
 }
 
-// save writes a value to the stable store unless the value is unchanged. That is common: raft saves its term at every
-// start, and a sole voter always votes for itself. A retry always writes, because a value that can be read back after a
-// failed write may not be durable.
+// save calls write to update the stable store, unless same reports that the value is already stored. Unchanged values
+// are common: raft saves its term at every start, and a sole voter always votes for itself. A retry always writes,
+// because a value that can be read back after a failed write may not be durable.
 func (s *RetryingStore) save(same func() bool, write func() error) error {
 	tried := false
 	return s.call("write raft state", func() error {

@@ -17,8 +17,8 @@ import (
 // snapshotsKept is the number of snapshots that raft retains on disk.
 const snapshotsKept = 2
 
-// Snapshots wraps raft's snapshot store. It makes the files private and hides damaged snapshots, because raft trusts
-// the newest one.
+// Snapshots wraps raft's snapshot store. It makes the files accessible only to their owner. It can also hide damaged
+// snapshots from raft, which assumes that the newest listed snapshot is valid.
 type Snapshots struct {
 	raft.SnapshotStore
 	dir string // empty for an in-memory snapshot store
@@ -67,7 +67,7 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return slices.DeleteFunc(list, func(m *raft.SnapshotMeta) bool { return slices.Contains(s.hidden, m.ID) }), err
 }
 
-// Create implements raft.SnapshotStore. It makes the new files private.
+// Create implements raft.SnapshotStore. It makes the new files accessible only to their owner.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(version, index, term, conf, confIndex, trans)
 	if err != nil || s.dir == "" {

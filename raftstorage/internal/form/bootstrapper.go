@@ -23,24 +23,24 @@ type Host interface {
 	Begin(Proposal) error
 }
 
-// Bootstrapper forms a cluster of servers that have none.
+// Bootstrapper forms a new cluster from servers that do not belong to one yet.
 type Bootstrapper struct {
 	host   Host
 	pledge *Pledge
-	failed int // number of rounds in which some server's promise could not be collected
+	failed int // number of Round calls in which not all servers accepted our proposal
 }
 
 // New returns a Bootstrapper for host, whose promises are kept in pledge.
 func New(host Host, pledge *Pledge) *Bootstrapper { return &Bootstrapper{host: host, pledge: pledge} }
 
-// Sight is the result of querying the join list.
+// Sight is what this server learned by querying the servers in its join list.
 type Sight struct {
 	Waiting []Server // servers without a cluster
 	Exists  string   // a cluster that another server is in, or ""
 	Listed  int      // how many servers the join list has, this one included
 }
 
-// maxFailedRounds is the number of failed rounds after which a proposal is withdrawn.
+// maxFailedRounds is how often this server tries to get all servers to accept its [Proposal] before it withdraws it.
 const maxFailedRounds = 4
 
 // fate is the status of a proposal to form a cluster.
@@ -105,7 +105,9 @@ func (f *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
 	return all[:expect], ""
 }
 
-// collect requests a promise from each server of our proposal, and bootstraps once it has all of them.
+// collect asks each server in p, which this server proposed, to promise to join that cluster and no other. If all
+// agree, it bootstraps the cluster. Otherwise it returns the reason, and withdraws p after a rejection or
+// maxFailedRounds attempts.
 func (f *Bootstrapper) collect(ctx context.Context, p Proposal) (string, error) {
 	var missing []string
 	self, _ := f.host.Self()
@@ -197,7 +199,8 @@ func (f *Bootstrapper) Answer(method, senderID string, p Proposal) (any, error) 
 	return struct{}{}, f.agree(p)
 }
 
-// agree handles a request for a promise.
+// agree promises to join the proposed cluster and no other. It returns a conflict error if this server is committed to
+// another cluster, or if the proposal does not match this server's ID, address or expect option.
 func (f *Bootstrapper) agree(asked Proposal) error {
 	self, expect := f.host.Self()
 	mine, ok := asked.find(self.ID)
@@ -219,9 +222,9 @@ func (f *Bootstrapper) agree(asked Proposal) error {
 	return f.pledge.promise(asked)
 }
 
-// fateOf returns the status of this server's own proposal. The promise is deleted once the cluster exists, so fateOf
-// must read the promise before the cluster ID. In the opposite order, it could find neither and report a formed cluster
-// as withdrawn.
+// fateOf reports whether a cluster that this server proposed is pending, formed or withdrawn. Promises.Promised is
+// cleared once the cluster exists, so fateOf must read that field before the cluster ID. In the opposite order, it
+// could find neither and report a formed cluster as withdrawn.
 func (f *Bootstrapper) fateOf(asked Proposal) (fate, error) {
 	held := f.pledge.Promises().Promised
 	if self, _ := f.host.Self(); asked.Proposer != self.ID {

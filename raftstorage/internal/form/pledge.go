@@ -44,7 +44,8 @@ func (p *Proposal) find(id string) (Server, bool) {
 	return p.Servers[i], true
 }
 
-// Promises are the commitments that must survive a restart.
+// Promises records which cluster a server has committed to form, join or recover. It is persisted, so that the server
+// cannot commit to a second cluster after a restart.
 type Promises struct {
 	// Number is the number of this server's last proposal.
 	Number uint64 `json:"number,omitempty"`
@@ -71,13 +72,13 @@ func (v Promises) Cluster() string {
 	return ""
 }
 
-// Pledge stores a server's promises. Each is synced to disk before a peer learns of it.
+// Pledge stores a server's [Promises]. Each change is synced to disk before a peer learns of it.
 type Pledge struct {
 	path string // empty if the promises are kept only in memory
 
 	mu       sync.Mutex
 	promises Promises
-	begun    string // the proposal being bootstrapped, which can no longer be withdrawn
+	begun    string // cluster ID passed to Begin; its proposal can no longer be withdrawn
 }
 
 // Open reads a server's promises from path, if the file exists. If path is "", promises are kept only in memory.
@@ -134,7 +135,8 @@ func (p *Pledge) Change(fn func(*Promises) error) error {
 	return nil
 }
 
-// promise accepts a proposal, or returns a conflict if this server is bound to another cluster.
+// promise records that this server will join the proposed cluster. It returns a conflict error if the server has
+// committed to another cluster, unless asked is a newer proposal by the same proposer.
 func (p *Pledge) promise(asked Proposal) error {
 	return p.Change(func(v *Promises) error {
 		if v.Joining != "" {
@@ -193,7 +195,7 @@ func (p *Pledge) release(cluster string) error {
 	})
 }
 
-// Join binds this server to a cluster that it is about to join.
+// Join durably records that this server is about to join cluster. It fails if the server has committed to another one.
 func (p *Pledge) Join(cluster string) error {
 	v := p.Promises()
 	if v.Joining == cluster || v.Promised != nil && v.Promised.Cluster == cluster {
@@ -216,7 +218,8 @@ func (p *Pledge) Refused(cluster string) error {
 	return p.Change(func(v *Promises) error { v.Joining = ""; return nil })
 }
 
-// ForgetRecovery discards a recovery that did not happen. It takes effect in memory even if the write fails.
+// ForgetRecovery clears Promises.Recovering, for a recovery that was interrupted before it changed the raft log. The
+// field is cleared in memory even if writing the file fails.
 func (p *Pledge) ForgetRecovery() error {
 	err := p.Change(func(v *Promises) error { v.Recovering = ""; return nil })
 	p.mu.Lock()

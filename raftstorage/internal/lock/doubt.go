@@ -27,7 +27,7 @@ func (l *Manager) settle(ctx context.Context, s *session) {
 				return
 			}
 			s.resolve(attempt)
-		} else if time.Since(d.since) > l.timing.TTL { // wait one TTL before giving up, as the attempt may still be applied
+		} else if time.Since(d.since) > l.timing.TTL { // until then, a delayed write may still take the lock
 			s.resolve(attempt)
 		}
 	}
@@ -63,7 +63,7 @@ func (s *session) resolve(attempt string) {
 	delete(s.doubtful, attempt)
 }
 
-// doubts returns a copy of the lock attempts whose outcome is unknown.
+// doubts returns a copy of s.doubtful: the locks that s may still hold although no caller is using them.
 func (s *session) doubts() map[string]doubt {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -49,7 +49,7 @@ func (l *Manager) free(ctx context.Context, s *session) error {
 	}
 }
 
-// Yield ends the session like Close, but the Manager stays usable.
+// Yield releases all of this node's locks by ending its session. Unlike after Close, the Manager stays usable.
 func (l *Manager) Yield(ctx context.Context) {
 	l.mu.Lock()
 	s := l.session
@@ -63,13 +63,14 @@ func (l *Manager) Yield(ctx context.Context) {
 	_ = l.free(ctx, s) // on failure the leader expires the session
 }
 
-// Abandon closes the Manager without deleting its session, which a later leader expires.
+// Abandon is like Close, but writes nothing, so it needs no leader. This node's locks stay in the store until a leader
+// expires its session.
 func (l *Manager) Abandon() {
 	l.cancel(l.gone)
 	l.Close()
 }
 
-// Close ends the session. If there is a leader, other nodes can take its locks immediately.
+// Close stops the Manager and releases this node's locks. If there is a leader, other nodes can take them immediately.
 func (l *Manager) Close() {
 	l.mu.Lock()
 	if l.closed {

@@ -7,7 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// sighting records when this node first saw a session's current version.
+// sighting records the version of a session record and when this node first saw that version. Each renewal changes the
+// version, so an old sighting means that the session is not being renewed.
 type sighting struct {
 	version uint64
 	since   time.Time

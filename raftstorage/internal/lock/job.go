@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// lastRun is the stored record of a job.
+// lastRun is the stored record of a job's most recent run. Slot identifies the run, usually by its scheduled time.
 type lastRun struct {
 	Slot   string `json:"slot"`
 	Server string `json:"server"`
@@ -53,7 +53,8 @@ func (l *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
 	}
 }
 
-// LastRun returns the last slot of a job and the server that got it.
+// LastRun returns the latest slot (run identifier) that [Manager.Once] claimed for job, and the ID of the server that
+// claimed it.
 func (l *Manager) LastRun(job string) (slot, server string, err error) {
 	last, _, err := l.lastRun(resource.Key{Kind: state.Job, Name: job})
 	return last.Slot, last.Server, err

@@ -132,8 +132,8 @@ func (l *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 	return k, nil
 }
 
-// giveWay pauses after another caller on this node has released the lock. Other nodes learn of the release later, and
-// the pause gives them a fair chance.
+// giveWay pauses after another caller on this node has released the lock. Other nodes learn of the release later than
+// this one, so without the pause, local waiters would always win the lock.
 func (l *Manager) giveWay(ctx context.Context) {
 	sessions := 0
 	err := l.group.Database().View(func(r *state.Reader) error {
@@ -150,7 +150,8 @@ func (l *Manager) giveWay(ctx context.Context) {
 	}
 }
 
-// contend competes with other nodes for the lock. The caller is at the head of the local queue.
+// contend competes with other nodes for the named lock. The caller must be first among this node's waiters for that
+// lock; see [Manager.enqueue].
 func (l *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, error) {
 	for {
 		s, err := l.use(ctx)
@@ -190,7 +191,8 @@ func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, 
 		if h.Session != s.key.Name || s.lives(h.Attempt) {
 			return nil, true, nil
 		}
-		// An abandoned attempt of our own session holds the lock, so release it.
+		// This node holds the lock, but no caller is using it: an earlier Acquire or Unlock did not complete. Release
+		// it.
 		_, err := l.group.Change(ctx, deletion(rec))
 		if err != nil && !outdated(err) {
 			return nil, false, err
@@ -209,7 +211,7 @@ func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, 
 		k = &Lock{Name: name, Token: outcome.Results[0].Version, locker: l, session: s, attempt: h.Attempt}
 		k.ctx, k.cancel = context.WithCancelCause(s.ctx)
 		return k, false, nil
-	case resource.CodeOf(err) == resource.ValidationFailed: // the session is gone
+	case resource.CodeOf(err) == resource.ValidationFailed: // the session record in put.Needs was deleted
 		s.end(errSessionGone)
 		return nil, false, nil
 	case resource.CodeOf(err) == resource.PreconditionFailed:
@@ -219,8 +221,8 @@ func (l *Manager) claim(ctx context.Context, s *session, name string) (k *Lock, 
 	return nil, false, err
 }
 
-// put proposes the lock record. If ctx is done first, the proposal continues in the background. If it then succeeds,
-// the lock is released again.
+// put proposes op, which creates a lock record. If ctx is done first, put returns while the proposal continues in the
+// background. A lock that is acquired after put has returned is released again.
 func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.Op) (state.Outcome, error) {
 	type answer struct {
 		outcome state.Outcome

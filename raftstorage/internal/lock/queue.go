@@ -2,9 +2,10 @@ package lock
 
 import "slices"
 
-// ticket is a position in the local queue for a lock. Only the head of the queue contends in the cluster.
+// ticket is a caller's position in this node's queue for a lock. Only the first caller in the queue competes with other
+// nodes for the lock.
 type ticket struct {
-	turn chan struct{} // closed when it reaches the head
+	turn chan struct{} // closed when the ticket becomes first in its queue
 }
 
 // enqueue appends a ticket and reports whether it is the head.

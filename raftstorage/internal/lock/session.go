@@ -44,8 +44,8 @@ type Group interface {
 	Database() *state.DB
 	// Leads reports whether this node is the leader, which alone expires sessions.
 	Leads() bool
-	// Calls reports whether sessions must also be renewed with KeepAlive, which members at feature level 1 require.
-	// KeepAlive fails with the code not_found if the session has ended.
+	// Calls reports whether sessions must be renewed with KeepAlive in addition to rewriting their records. Members at
+	// feature level 1 require that. KeepAlive fails with the code not_found if the session has ended.
 	Calls() bool
 	KeepAlive(ctx context.Context, session string) error
 }
@@ -90,11 +90,12 @@ type session struct {
 	mu       sync.Mutex
 	users    int              // locks that are held or being acquired
 	unused   time.Time        // when users was last decremented
-	live     map[string]bool  // attempts that hold or are acquiring a lock
-	doubtful map[string]doubt // abandoned attempts whose lock must be released
+	live     map[string]bool  // holder.Attempt IDs of the locks that are held or being acquired
+	doubtful map[string]doubt // unused locks that may need releasing, by holder.Attempt
 }
 
-// doubt is an attempt to acquire or release a lock, for which the outcome is unknown.
+// doubt is a lock that may still be stored as held by this node, because an Acquire or Unlock did not complete.
+// [Manager.settle] releases it.
 type doubt struct {
 	name  string // the lock's name
 	since time.Time
@@ -112,7 +113,7 @@ var (
 	errSessionGone    = errors.New("this node's lock session has expired")
 )
 
-// use returns the session, opening one if needed. The caller must call leave when done.
+// use returns this node's session, opening one if needed. The caller must call [session.leave] when done.
 func (l *Manager) use(ctx context.Context) (*session, error) {
 	for {
 		l.mu.Lock()
@@ -232,8 +233,8 @@ func (l *Manager) keep(s *session) {
 	}
 }
 
-// refresh renews the session once and returns the delay until the next renewal. Only this node writes the record, but
-// the leader deletes it if it stops changing; see [Manager.expire].
+// refresh renews s by rewriting its stored record, and returns the delay until the next renewal. Only this node writes
+// that record. The leader deletes a record that stops changing; see [Manager.expire].
 func (l *Manager) refresh(s *session, every time.Duration) time.Duration {
 	sent := time.Now()
 	ctx, cancel := context.WithTimeout(s.ctx, every)

@@ -11,8 +11,8 @@ import (
 const heartbeatWait = 30 * time.Second
 
 // heartbeatWaiters lets a failed AppendEntries call wait until its server responds to a heartbeat again, so that
-// replication resumes immediately. Raft's own retries back off for up to ten seconds. A restarted server would serve
-// stale data for that long.
+// replication resumes immediately. Without it, raft would back off for up to ten seconds, during which a restarted
+// server would serve stale data.
 type heartbeatWaiters struct {
 	mu      sync.Mutex
 	waiting map[raft.ServerID]chan struct{} // closed when the server responds

@@ -6,7 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline wraps raft's pipeline to apply the same stall check and size limit as [Transport.Append].
+// pipeline wraps raft's AppendEntries pipeline. Like [Transport.Append], it limits the size of requests and sends
+// nothing while this node's disk is stalled.
 type pipeline struct {
 	raft.AppendPipeline
 	t      *Transport

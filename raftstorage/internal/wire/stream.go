@@ -19,7 +19,7 @@ import (
 // acknowledge entries under its old ID.
 const maxClusterID = 64
 
-// joinTarget encodes the target's server ID into its address.
+// joinTarget returns "id@address". Raft passes only an address to Dial, which also needs the target's server ID.
 func joinTarget(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + address
 }

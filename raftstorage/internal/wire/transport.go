@@ -39,7 +39,7 @@ type Options struct {
 	Advertise raft.ServerAddress // where others reach this node
 	Addresses *Addresses
 	Self      func() raft.ServerID
-	Cluster   func() string              // the id of the cluster that this node is bound to, or ""
+	Cluster   func() string              // ID of the cluster that this node is in or is joining, or ""
 	Foreign   func(error)                // called when a server of another cluster connects
 	Starting  func()                     // called right before raft's goroutines start
 	Stalled   func() error               // why this node must not lead, or nil
