@@ -59,8 +59,8 @@ func Aborted(signal *goja.Object) (reason goja.Value, aborted bool) {
 	return signal.Get("reason"), true
 }
 
-// Listen registers fn to run on the VM's goroutine when signal is aborted during the current call. The listener expires
-// when ctx is done. Expired listeners are removed when new listeners are added.
+// Listen registers fn to run on the VM's goroutine if signal is aborted during the current hook call. The listener
+// expires when ctx is done, and is removed the next time that a listener is added to signal.
 func Listen(ctx context.Context, vm *js.VM, signal *goja.Object, fn func(reason goja.Value)) {
 	run := vm.Func("abort", 1, func(call goja.FunctionCall) goja.Value {
 		fn(call.Argument(0))

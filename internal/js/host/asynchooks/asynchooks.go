@@ -13,7 +13,7 @@ import (
 //go:embed asynchooks.js
 var code string
 
-// Module returns the module.
+// Module returns the module "async_hooks".
 func Module() js.Module {
 	script := native.NewScript("async_hooks", code, native.Needs(
 		native.Function("get", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {

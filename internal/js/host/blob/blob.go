@@ -32,7 +32,8 @@ var script = native.NewScript("Blob", source, native.Needs(
 // Globals returns the classes Blob, File and FormData.
 func Globals() []js.Global { return script.Exports("Blob", "File", "FormData") }
 
-// toBytes returns the bytes of a blob part. A value that is not a buffer is converted to a string first.
+// toBytes converts one of the values from which a Blob is built to a Uint8Array. A value that is not a buffer is
+// converted to a string first.
 func toBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 	data, ok := vm.Bytes(call.Argument(0))
 	if !ok {
@@ -41,7 +42,8 @@ func toBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return native.Uint8Array(vm, data)
 }
 
-// join copies the bytes of several arrays into a new one.
+// join concatenates a JavaScript list of byte arrays into a new Uint8Array. It throws if the total size exceeds the
+// VM's heap limit.
 func join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	var all [][]byte
 	size := 0
@@ -78,7 +80,7 @@ func Body(vm *js.VM, v goja.Value) (data []byte, kind string, ok bool) {
 	return nil, "", false
 }
 
-// New returns a Blob that takes ownership of data.
+// New returns a Blob with the content data and the media type kind. The Blob takes ownership of data.
 func New(vm *js.VM, data []byte, kind string) goja.Value {
 	options := vm.Runtime().NewObject()
 	native.Set(vm, options, "type", vm.Runtime().ToValue(kind))

@@ -22,7 +22,7 @@ var escape = strings.NewReplacer("\r\n", "%0D%0A", "\r", "%0D", "\n", "%0A", `"`
 // unescape reverses escape.
 var unescape = strings.NewReplacer("%0D", "\r", "%0A", "\n", "%22", `"`)
 
-// encode writes a FormData as multipart/form-data.
+// encode serializes a FormData as multipart/form-data. kind is the Content-Type, including the boundary.
 func encode(vm *js.VM, form goja.Value) (data []byte, kind string) {
 	var buf bytes.Buffer
 	w := multipart.NewWriter(&buf)

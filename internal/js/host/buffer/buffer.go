@@ -97,7 +97,8 @@ func (c *class) view(args ...goja.Value) goja.Value {
 // this returns the bytes of a method's receiver.
 func (c *class) this(call goja.FunctionCall) []byte { return c.data("this method", call.This) }
 
-// data returns the bytes of a Buffer or another view. It throws for other values, including strings.
+// data returns the bytes of v, which must be a Buffer or another binary type, such as a typed array. It throws for
+// other values, including strings.
 func (c *class) data(what string, v goja.Value) []byte {
 	if obj, ok := v.(*goja.Object); ok {
 		if b, ok := c.vm.Bytes(obj); ok && obj.ClassName() != "String" {
@@ -129,7 +130,8 @@ func (c *class) outOfRange(format string, args ...any) {
 	c.vm.Throw(&js.RangeError{Message: fmt.Sprintf(format, args...)})
 }
 
-// between clamps an optional index to [0, limit], as Node does. It returns fallback if v is missing.
+// between converts v, an optional index argument, to an integer clamped to [0, limit], as Node.js does. It returns
+// fallback if v is missing.
 func between(v goja.Value, fallback, limit int) int {
 	if native.Missing(v) {
 		return fallback

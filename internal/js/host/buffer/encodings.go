@@ -67,7 +67,7 @@ func (c *class) encode(v, name goja.Value) []byte {
 	return c.encodingOf(name).decode(s)
 }
 
-// inGo adapts a Go encoder to return a JavaScript string.
+// inGo wraps fn, which returns a Go string, so that it returns a JavaScript string.
 func inGo(fn func([]byte) string) func(*js.VM, []byte) goja.Value {
 	return func(vm *js.VM, b []byte) goja.Value { return vm.Runtime().ToValue(fn(b)) }
 }
@@ -135,6 +135,6 @@ func fromBase64(s goja.String) []byte {
 	if len(digits)%4 == 1 { // a single trailing digit has only six bits, too few for a byte
 		digits = digits[:len(digits)-1]
 	}
-	b, _ := base64.RawStdEncoding.DecodeString(digits) // only valid characters remain
+	b, _ := base64.RawStdEncoding.DecodeString(digits) // cannot fail: invalid characters were removed above
 	return b
 }

@@ -139,7 +139,7 @@ func (c *class) fillWith(b []byte, v, name goja.Value) {
 	}
 }
 
-// pattern converts a fill or search value to bytes.
+// pattern converts v, the value argument of fill or indexOf, to bytes. If v is a string, name selects its encoding.
 func (c *class) pattern(v, name goja.Value) []byte {
 	switch _, object := v.(*goja.Object); {
 	case goja.IsString(v):
@@ -158,7 +158,7 @@ func (c *class) slice(call goja.FunctionCall) goja.Value {
 	return native.Invoke(native.Callback(c.vm, "subarray", this.Get("subarray")), this, call.Arguments...)
 }
 
-// index returns the implementation of indexOf(value, from, encoding) or lastIndexOf.
+// index returns the implementation of indexOf(value, from, encoding), or of lastIndexOf if last is true.
 func index(last bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b, from, name := c.this(call), call.Argument(1), call.Argument(2)

@@ -55,7 +55,8 @@ func writeFloat(f float64) uint64 { return uint64(math.Float32bits(float32(f))) 
 
 func readDouble(bits uint64, _ int) any { return math.Float64frombits(bits) }
 
-// numberMethods returns readUInt8 through writeDoubleBE. Each UInt method has a Uint alias.
+// numberMethods returns the Buffer methods that read and write numbers, such as readUInt8 and writeDoubleBE. As in
+// Node.js, "UInt" in a method name may also be spelled "Uint".
 func numberMethods() map[string]native.Method[*class] {
 	all := map[string]native.Method[*class]{}
 	for i := range numbers {

@@ -39,7 +39,7 @@ func (c *class) from(call goja.FunctionCall) goja.Value {
 	if obj, ok := v.(*goja.Object); ok && made == nil {
 		if value, ok := goja.AssertFunction(obj.Get("valueOf")); ok {
 			call.Arguments = append([]goja.Value{native.Invoke(value, obj)}, call.Arguments[1:]...)
-			made = c.fromPlain(call) // valueOf is applied only once
+			made = c.fromPlain(call) // not c.from, which could call valueOf without end
 		}
 	}
 	if made == nil {
@@ -73,7 +73,7 @@ func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	return nil
 }
 
-// list returns the low byte of each number in an array.
+// list converts the array-like object obj to bytes, keeping the low 8 bits of each element.
 func (c *class) list(obj *goja.Object, length goja.Value) []byte {
 	n := length.ToInteger()
 	if n > maxItems {
@@ -88,7 +88,8 @@ func (c *class) list(obj *goja.Object, length goja.Value) []byte {
 	return b
 }
 
-// alloc returns the implementation of Buffer.alloc or one of its variants. Even the unsafe variants zero the memory.
+// alloc returns the implementation of Buffer.alloc, allocUnsafe or allocUnsafeSlow. Unlike in Node.js, all three zero
+// the memory.
 func alloc(name string) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b := make([]byte, c.size(name, call.Argument(0)))

@@ -83,7 +83,8 @@ func kindOf(v goja.Value) string {
 	return ""
 }
 
-// share returns a new ArrayBuffer over the same memory.
+// share returns a new ArrayBuffer that uses the memory of the ArrayBuffer v, so that v can be transferred without
+// copying.
 func share(vm *js.VM, v goja.Value) goja.Value {
 	b, ok := vm.Bytes(v)
 	if !ok {

@@ -15,10 +15,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// maxRandom is the most random bytes that one call returns.
+// maxRandom is the maximum number of bytes that one call of randomBytes returns.
 const maxRandom = 1 << 20
 
-// Module returns the module.
+// Module returns the module "dgate/crypto".
 func Module() js.Module {
 	exports := []js.Export{
 		native.Function("createHash", 1, createHash),

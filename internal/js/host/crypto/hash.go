@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// algorithm describes a hash function. The name field is its name in getHashes(), and the export field is the name of
-// its module export.
+// algorithm describes a hash function. getHashes() lists it as name, such as "sha512-256". The module exports it under
+// the JavaScript identifier in export, such as sha512_256.
 type algorithm struct {
 	name, export string
 	new          func() hash.Hash

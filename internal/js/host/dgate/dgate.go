@@ -38,14 +38,14 @@ type failure string
 
 func (f failure) Error() string { return string(f) }
 
-// Object returns a new GoError.
+// Object converts f to the GoError object that the script catches.
 func (f failure) Object(vm *js.VM) *goja.Object {
 	obj, err := vm.Runtime().New(vm.Runtime().Get("GoError"), vm.Runtime().ToValue(string(f)))
 	vm.Must(err)
 	return obj
 }
 
-// fail throws a GoError with the message.
+// fail implements fail(message), which throws a GoError.
 func fail(vm *js.VM, call goja.FunctionCall) goja.Value {
 	vm.Throw(failure(cmp.Or(native.Text(call.Argument(0)), "failed")))
 	return nil

@@ -54,7 +54,8 @@ func (r *retrier) run() goja.Value {
 	return goja.Null()
 }
 
-// try calls fn, and returns nil if it throws.
+// try makes attempt i and returns the result of r.fn. If r.fn throws, try saves the exception in r.last and returns
+// nil.
 func (r *retrier) try(i int) goja.Value {
 	v, err := r.fn(goja.Undefined(), r.vm.Runtime().ToValue(i))
 	r.last = nil
@@ -63,13 +64,14 @@ func (r *retrier) try(i int) goja.Value {
 	}
 	var thrown *goja.Exception
 	if !errors.As(err, &thrown) {
-		panic(err) // an interrupt, which retry must not catch
+		panic(err) // the VM was interrupted, for example by a timeout, so the script must stop
 	}
 	r.last = thrown.Value()
 	return nil
 }
 
-// async runs the remaining attempts asynchronously, after an attempt has returned a promise.
+// async continues the retries after an attempt has returned a promise, which is passed as first. It returns a promise
+// of the final result.
 func (r *retrier) async(first goja.Value) goja.Value {
 	promise, resolve, reject := r.vm.NewPromise()
 	var fulfilled, rejected *goja.Object

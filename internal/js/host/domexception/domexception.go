@@ -36,10 +36,10 @@ func Errorf(name, format string, args ...any) *Error {
 // Error returns the message.
 func (e *Error) Error() string { return e.message }
 
-// Name returns the name.
+// Name returns the DOMException name, such as "OperationError".
 func (e *Error) Name() string { return e.name }
 
-// Object returns a new DOMException.
+// Object converts e to a JavaScript DOMException.
 func (e *Error) Object(vm *js.VM) *goja.Object { return New(vm, e.name, e.message) }
 
 // New returns a new DOMException.

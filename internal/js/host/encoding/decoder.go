@@ -28,7 +28,8 @@ type charset struct {
 	bom    bool // whether text may begin with a byte order mark
 }
 
-// newCharset returns the charset for a label of the Encoding standard, or nil.
+// newCharset returns the charset for an encoding name that the WHATWG Encoding standard defines, such as "latin1". It
+// returns nil if the name is unknown or unsupported.
 func newCharset(label string) *charset {
 	if strings.ContainsFunc(label, func(r rune) bool { return r > unicode.MaxASCII || r == '\v' }) {
 		return nil // htmlindex would trim or case-fold these characters and accept an invalid label
@@ -77,7 +78,7 @@ func decodeUTF16(order binary.ByteOrder) func(data []byte, end bool) (text strin
 			units[i] = order.Uint16(data[2*i:])
 		}
 		whole := 2 * len(units)
-		if n := len(units); !end && n > 0 && units[n-1]&0xfc00 == 0xd800 { // a leading surrogate
+		if n := len(units); !end && n > 0 && units[n-1]&0xfc00 == 0xd800 { // keep a high surrogate for the next chunk
 			units, whole = units[:n-1], whole-2
 		}
 		runes := utf16.Decode(units)
@@ -105,7 +106,8 @@ func decodeSingleByte(table *charmap.Charmap) func(data []byte, end bool) (text 
 	}
 }
 
-// decodeMultiByte decodes with t, which keeps the state of ISO-2022-JP from one chunk to the next.
+// decodeMultiByte returns a charset.decode function that uses t. t is reset only after the final chunk, because
+// ISO-2022-JP carries state from one chunk to the next.
 func decodeMultiByte(t transform.Transformer) func(data []byte, end bool) (text string, rest []byte, ok bool) {
 	return func(data []byte, end bool) (text string, rest []byte, ok bool) {
 		var b strings.Builder

@@ -29,8 +29,8 @@ func Text() []js.Export {
 	}
 }
 
-// These are the VM.Value keys of the two classes. Caching ensures that the global and the module export are the same
-// class.
+// These are the keys under which each VM caches its TextEncoder and TextDecoder classes. Caching ensures that the
+// globals and the exports of the "util" module are the same classes.
 type (
 	encoderKey struct{}
 	decoderKey struct{}

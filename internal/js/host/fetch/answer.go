@@ -22,14 +22,15 @@ type Answer struct {
 	// Header is a copy that the caller owns. It excludes the hop-by-hop headers of a fetched response.
 	Header http.Header
 	// Body is nil if the script streams the content or the response has no content. Body may be read on any goroutine,
-	// even after the call has ended, and must be closed.
+	// even after the hook call has ended, and must be closed.
 	Body io.ReadCloser
 	// Size is the length of the content, or -1 if unknown.
 	Size int64
-	// Socket is the upstream's side of a WebSocket, or nil. It must be closed.
+	// Socket is the upgraded WebSocket connection to the upstream if Status is 101, and nil otherwise. The caller must
+	// close it.
 	Socket io.ReadWriteCloser
 
-	stream *goja.Object // the source for Pump, or nil
+	stream *goja.Object // the ReadableStream that Pump reads, or nil
 	copied bool         // Content-Encoding appears to be copied from the response that this Answer replaces
 }
 
@@ -110,7 +111,8 @@ func (a *Answer) Buffered() bool {
 	return !streamed && a.stream == nil && a.Socket == nil
 }
 
-// Echoes reports whether Body reads directly from the body of the incoming request.
+// Echoes reports whether Body reads directly from the body of the incoming request, as after new
+// Response(request.body).
 func (a *Answer) Echoes() bool {
 	s, ok := a.Body.(*source)
 	return ok && s.x == nil

@@ -45,7 +45,8 @@ func (b *body) usable(vm *js.VM) error {
 	return nil
 }
 
-// bodyOf converts a script's body argument, and returns its default Content-Type.
+// bodyOf converts v, a body that a script has supplied. kind is the Content-Type that the type of v implies, or "" if
+// it implies none.
 func (c *classes) bodyOf(what string, v goja.Value) (b *body, kind string) {
 	if native.Missing(v) {
 		return nil, ""
@@ -166,12 +167,14 @@ func (b *body) reader() io.ReadCloser {
 	return content{bytes.NewReader(b.data), b.data}
 }
 
-// reads returns a JavaScript method, such as arrayBuffer(), that reads the whole body and passes it to convert.
+// reads builds a JavaScript method such as arrayBuffer(). The method reads the whole body, passes the bytes to convert,
+// and returns a promise of the result.
 func reads(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
 	return readsTyped(func(vm *js.VM, data []byte, _ string) goja.Value { return convert(vm, data) })
 }
 
-// readsText is like reads, but the method rejects a fetched response with an unsupported Content-Encoding.
+// readsText is like [reads], but for text() and json(). Their promise is rejected if a fetched response has an
+// unsupported Content-Encoding, because its bytes are still encoded.
 func readsText(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
 	read := reads(convert).Call
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
@@ -198,8 +201,8 @@ func readsTyped(convert func(vm *js.VM, data []byte, kind string) goja.Value) na
 	}}
 }
 
-// all reads the whole body, passes it to convert, and returns a promise of the result. The body must have no other
-// reader.
+// all reads the whole body, passes the bytes to convert, and returns a promise of the result. The caller must own b
+// exclusively; see [body.take].
 func (b *body) all(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	limit := vm.Limits().Body
 	switch {
@@ -235,7 +238,7 @@ func settled(vm *js.VM, data []byte, convert func(*js.VM, []byte) goja.Value) go
 	return native.Promise(vm, func() goja.Value { return convert(vm, data) })
 }
 
-// methods are shared by Request and Response.
+// methods holds the JavaScript methods that Request and Response have in common.
 var methods = map[string]native.Method[*classes]{
 	"clone":       {Call: clone},
 	"arrayBuffer": reads(func(vm *js.VM, data []byte) goja.Value { return vm.ArrayBuffer(data) }),

@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
 )
 
-// build creates the outgoing request. b must have no other reader.
+// build converts r to an http.Request with the context of x and the body b. The caller must own b exclusively; see
+// [body.take].
 func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 	target := *r.url
 	target.Fragment, target.RawFragment = "", ""
@@ -35,13 +36,14 @@ func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 	case b.src != nil:
 		req.Body, req.ContentLength = b.reader(), b.size()
 	default:
-		req.GetBody = func() (io.ReadCloser, error) { return b.reader(), nil } // for redirects
+		req.GetBody = func() (io.ReadCloser, error) { return b.reader(), nil } // lets a redirect resend the body
 		req.Body, req.ContentLength = b.reader(), b.size()
 	}
 	return req, nil
 }
 
-// pipe returns a Go reader for the body's ReadableStream. If the stream fails, x is aborted with the stream's error.
+// pipe returns a Go reader from which net/http can read b.stream, the request body. If the stream fails, the fetch x is
+// aborted with the stream's error.
 func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	vm := c.vm
 	r, w := io.Pipe()
@@ -51,7 +53,7 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	sent := stream.Each(vm, b.stream, func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
 		return js.Async(vm, func(context.Context) (failed, err error) {
-			_, failed = w.Write(chunk) // fails once r is closed, at the latest when the exchange ends
+			_, failed = w.Write(chunk) // cannot block forever: r is closed when x.ctx is done
 			return failed, nil
 		}, func(vm *js.VM, failed error) goja.Value {
 			if gone = failed != nil; gone {

@@ -92,8 +92,8 @@ func (m *message) get(key string) goja.Value {
 	return nil
 }
 
-// set handles an assignment to a property of a Request or Response. Built-in properties are read-only, so it throws if
-// builtin is true. Otherwise it returns false.
+// set handles an assignment to the property key of a Request or Response. If builtin is true, key is one of the class's
+// read-only properties, and set throws. Otherwise set stores nothing and returns false.
 func (m *message) set(kind string, builtin bool, key string) bool {
 	if builtin {
 		m.c.vm.ThrowType("%s of a %s cannot be set", key, kind)
@@ -114,7 +114,8 @@ func (c *classes) messageOf(this goja.Value) *message {
 	return nil
 }
 
-// clone implements Request.prototype.clone and Response.prototype.clone. Both objects get the full content.
+// clone implements Request.prototype.clone and Response.prototype.clone. The original and the copy can each read the
+// whole body.
 func clone(c *classes, call goja.FunctionCall) goja.Value {
 	m := c.messageOf(call.This)
 	b, err := m.body.clone(c.vm)

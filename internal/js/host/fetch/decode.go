@@ -28,8 +28,8 @@ var codings = map[string]func(io.Reader) (io.Reader, error){
 	},
 }
 
-// foreign lists the registered content codings that this package cannot decode. [Codings] returns an error for them.
-// Like browsers, it ignores unregistered names, such as utf-8, which some senders set by accident.
+// foreign lists the IANA-registered content codings that this package cannot decode. [Codings] returns an error only
+// for these. Like browsers, Codings ignores unregistered names, such as utf-8, which some senders set by accident.
 var foreign = []string{"br", "compress", "x-compress", "dcb", "dcz", "exi", "pack200-gzip", "aes128gcm"}
 
 // ErrCoding is wrapped by the error that [Codings] returns for an unsupported content coding.

@@ -13,8 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// rules pairs the connection rules with the transport that enforces them. Addresses are checked at dial time, so a
-// connection opened under one set of rules must not be reused under another.
+// rules pairs a Client's Options with the transport that is used while they are in effect. Addresses are checked only
+// at dial time, so new Options need a new transport: the old one may have pooled connections to addresses that are now
+// forbidden.
 type rules struct {
 	Options
 	transport *http.Transport
@@ -45,15 +46,16 @@ func Connect(t *http.Transport, n Network) {
 	t.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address, true) }
 }
 
-// Network returns the replacement for the real network, or nil.
+// Network returns the simulated network of a module test, or nil if c uses the real network.
 func (c *Client) Network() Network { return c.rules.Load().Network }
 
-// same reports whether opts equal the rules in r.
+// same reports whether opts equals r.Options.
 func (r *rules) same(opts Options) bool {
 	return r.Policy == opts.Policy && r.Network == opts.Network && slices.Equal(r.Forbidden, opts.Forbidden)
 }
 
-// current is a transport that applies the latest rules to each request and redirect.
+// current is a transport that looks up the Client's rules for each request and redirect, so that [Client.Configure]
+// takes effect immediately.
 type current struct{ c *Client }
 
 // RoundTrip implements [http.RoundTripper].
@@ -67,8 +69,8 @@ func (t current) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.c.rules.Load().transport.RoundTrip(r)
 }
 
-// dialer returns the client's dialer. Its control function sees the resolved address, so neither DNS names nor
-// redirects can bypass the rules.
+// dialer returns a dialer that checks each address with [Client.Allowed]. The check runs after DNS resolution, so
+// neither a host name nor a redirect can lead to a forbidden address.
 func (c *Client) dialer() *net.Dialer {
 	return &net.Dialer{
 		Timeout:   30 * time.Second,
@@ -108,12 +110,13 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 	return nil
 }
 
-// Forbidden returns an error if Options.Forbidden covers target, regardless of the policy.
+// Forbidden returns an error if connecting to target would reach an address in Options.Forbidden. Unlike
+// [Client.Allowed], it ignores Options.Policy.
 func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().forbidden(target) }
 
-// Minds reports whether the target's IP address must be checked before connecting to port. scripted means that a script
-// chose the target. Such a target needs the check under every policy except Any. In addition, every target needs it if
-// Options.Forbidden has an entry with that port.
+// Minds reports whether the caller must check a target's IP address before connecting to it on port. That is the case
+// if a script chose the target (scripted is true) and the policy is not [Any], or if Options.Forbidden has an entry
+// with that port.
 func (c *Client) Minds(port uint16, scripted bool) bool {
 	r := c.rules.Load()
 	return scripted && r.Policy != Any || slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
@@ -139,7 +142,7 @@ func covers(addr, ip netip.Addr) bool {
 	case ip.IsUnspecified(): // dialing 0.0.0.0 or :: connects to this machine's loopback address
 		return addr.IsLoopback() || addr.IsUnspecified()
 	case addr.IsLoopback() && ip.IsLoopback():
-		return true // "localhost" may have bound to any loopback address
+		return true // a listener on "localhost" may be bound to any loopback address
 	case !addr.IsUnspecified():
 		return false
 	case ip.IsLoopback():
@@ -157,7 +160,7 @@ func covers(addr, ip netip.Addr) bool {
 	return false
 }
 
-// reserved lists the non-public ranges that the methods of netip.Addr do not cover.
+// reserved lists the non-public address ranges that netip.Addr.IsGlobalUnicast and IsPrivate do not detect.
 var reserved = func() []netip.Prefix {
 	var list []netip.Prefix
 	for _, s := range []string{

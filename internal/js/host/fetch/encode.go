@@ -16,7 +16,7 @@ import (
 const (
 	gzipMagic     = "\x1f\x8b"
 	zstdMagic     = "\x28\xb5\x2f\xfd"
-	zstdSkippable = "\x2a\x4d\x18" // follows the first byte of a skippable frame
+	zstdSkippable = "\x2a\x4d\x18" // bytes 1 to 3 of a zstd skippable frame; byte 0 varies
 )
 
 // encoder makes a response body consistent with its Content-Encoding, by compressing the body or removing the header if
@@ -32,8 +32,8 @@ type encoder struct {
 	zipped  bytes.Buffer
 }
 
-// write encodes a chunk and flushes it immediately, because the chunk may be a server-sent event. last marks the end of
-// the body.
+// write encodes the chunk p and passes the result to e.emit. The compressor is flushed after every chunk, so that
+// server-sent events are not delayed. last marks the end of the body.
 func (e *encoder) write(p []byte, last bool) error {
 	if !e.decided {
 		if p = append(e.head, p...); !last && (len(p) == 0 || string(p) == gzipMagic[:1]) {
@@ -91,7 +91,8 @@ func isText(head []byte) bool {
 	return true
 }
 
-// declaresCoding reports whether a response claims that its whole body is compressed.
+// declaresCoding reports whether the Content-Encoding in h names a known content coding. It returns false for status
+// 206, whose body is only a fragment of the encoded data.
 func declaresCoding(status int, h http.Header) bool {
 	list, err := Codings(h["Content-Encoding"])
 	return status != http.StatusPartialContent && (err != nil || len(list) > 0)

@@ -62,7 +62,8 @@ type Options struct {
 	Network Network
 }
 
-// Network replaces the real network in module tests. It receives host names without DNS resolution.
+// Network is a simulated network, which replaces the real one when users test their modules. Host names are passed to
+// Dial unresolved.
 type Network interface {
 	// Dial connects to host:port. The connection is never encrypted, even if secure reports that the caller wanted TLS.
 	Dial(ctx context.Context, address string, secure bool) (net.Conn, error)
@@ -73,8 +74,8 @@ type Client struct {
 	// Services resolves the services that scripts can call by name. It may be nil, and must not change while scripts
 	// run.
 	Services Services
-	// Instead is an optional transport that replaces the normal transports for all requests. It must not change while
-	// scripts run.
+	// Instead, if not nil, handles every request in place of the network and the services, for example to keep a
+	// replayed request from sending anything. It must not change while scripts run.
 	Instead http.RoundTripper
 
 	rules  atomic.Pointer[rules]
@@ -83,7 +84,7 @@ type Client struct {
 	reject http.Client
 }
 
-// errRedirect ends a request that must not be redirected.
+// errRedirect is the error for a redirect response to a fetch with the option redirect: "error".
 var errRedirect = errors.New("the response is a redirect, and redirect is \"error\"")
 
 // New returns a Client.
@@ -152,7 +153,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	case vm.Scope() != nil:
 	case vm.Call() != 0:
 		vm.ThrowType("fetch is not available while a module is being loaded: call it in a hook")
-	default: // the script is running a callback left over from a call that has ended
+	default: // this callback belongs to a hook call that has already ended
 		return rejected(vm, vm.Error(typeError("request is finished")))
 	}
 	if req.signal != nil {
@@ -224,7 +225,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 	return nil
 }
 
-// typeError returns a TypeError, for Go code that must not throw.
+// typeError returns a Go error that scripts see as a TypeError. Unlike [js.VM.ThrowType], it does not throw.
 func typeError(text string) error { return &js.TypeError{Message: text} }
 
 // Upgrade sends the opening handshake of a WebSocket under the same rules as fetch. It follows no redirect. The body

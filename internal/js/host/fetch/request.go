@@ -28,7 +28,7 @@ type Request struct {
 	timeout  time.Duration // the timeout option of fetch; 0 means no timeout
 	signal   *goja.Object  // the AbortSignal; nil until the script passes or reads a signal
 	leaves   func(func())  // registers a callback for client disconnects; see RequestInit.Leaves
-	host     string        // Host of an incoming request; empty if a script created it
+	host     string        // the Host header of an incoming request; empty if a script created the Request
 }
 
 var _ goja.DynamicObject = (*Request)(nil)
@@ -88,8 +88,8 @@ func (r *Request) Delete(key string) bool { return !r.Has(key) }
 // Keys implements goja.DynamicObject.
 func (r *Request) Keys() []string { return requestKeys }
 
-// readRequest parses the arguments of fetch and of the Request constructor, and throws if they are invalid. It consumes
-// the body of a Request argument.
+// readRequest parses the arguments of fetch and of the Request constructor, and throws if they are invalid. If the new
+// Request takes its body from a Request argument, that argument's body is marked as used.
 func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 	r := &Request{message: message{c: c}, method: http.MethodGet, redirect: "follow"}
 	if from, ok := native.Data[*Request](input); ok {
@@ -197,7 +197,7 @@ func (r *Request) takeBody(from *Request) {
 	r.c.vm.Must(err)
 }
 
-// setBody sets the body, and its default Content-Type unless one is set.
+// setBody sets m's body to v. If m has no Content-Type header, setBody adds the one that the type of v implies.
 func (m *message) setBody(what string, v goja.Value) {
 	b, kind := m.c.bodyOf(what, v)
 	m.body = b
@@ -242,7 +242,8 @@ type RequestInit struct {
 	URL *url.URL
 	// Header holds the request headers. It is copied.
 	Header http.Header
-	// Host appears as the Host header, but fetch does not forward it.
+	// Host is the Host header that the script sees. If the script copies that header to an outgoing request, fetch
+	// drops it.
 	Host string
 	// Body is read on demand, on other goroutines, and is never closed. It is nil if there is no body.
 	Body io.Reader
@@ -251,9 +252,9 @@ type RequestInit struct {
 	// TooLarge is the error that a script gets when it buffers a body that exceeds the limit. If TooLarge is nil, a
 	// generic error is used.
 	TooLarge error
-	// Leaves registers gone, a callback that aborts the request's signal, to run when the client disconnects. gone may
-	// be called at most once, from any goroutine. Leaves itself is called when the script first accesses the signal. It
-	// is nil if disconnects cannot be detected.
+	// Leaves registers the callback gone to run when the client disconnects; gone aborts request.signal. Leaves is
+	// called when the script first reads request.signal, and may then call gone at most once, from any goroutine.
+	// Leaves is nil if disconnects cannot be detected.
 	Leaves func(gone func())
 }
 
@@ -280,7 +281,7 @@ func NewRequest(vm *js.VM, init RequestInit) *goja.Object {
 type incoming struct {
 	call    uint64
 	host    string
-	earlier string // the Host of an earlier call, whose callbacks may still run
+	earlier string // the Host recorded for an earlier hook call, whose callbacks may still run
 }
 
 // recordIncomingHost saves r.host for [classes.isIncomingHost]. It does nothing if a script created r.
@@ -296,8 +297,9 @@ func (c *classes) recordIncomingHost(r *Request) {
 	}
 }
 
-// isIncomingHost reports whether host is the Host of the running call's incoming request. In a callback left over from
-// a finished call, the call is unknown, so either of the two recorded hosts matches.
+// isIncomingHost reports whether host is the Host of the request that the running hook call handles. A callback left
+// over from a finished call (vm.Call() == 0) cannot be traced to its request, so host is then compared with both the
+// latest and the previous recorded Host.
 func (c *classes) isIncomingHost(host string) bool {
 	if c.vm.Call() == 0 {
 		return host == c.incoming.host || host == c.incoming.earlier

@@ -72,7 +72,7 @@ func (r *Response) Has(key string) bool { return key == "body" || slices.Contain
 // Delete implements goja.DynamicObject.
 func (r *Response) Delete(key string) bool { return !r.Has(key) }
 
-// newResponse returns the response of an exchange as a Response object.
+// newResponse wraps x.resp, the response to a fetch, in a JavaScript Response.
 func (c *classes) newResponse(x *exchange) goja.Value {
 	resp := x.resp
 	r := &Response{
@@ -80,7 +80,7 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 		status:  resp.StatusCode, statusText: reason(resp), kind: "basic", url: resp.Request.URL.String(), x: x,
 	}
 	switch {
-	case r.status == http.StatusSwitchingProtocols: // leave the connection open for AnswerOf to take
+	case r.status == http.StatusSwitchingProtocols: // keep the connection open: the hook may return this Response to its client
 	case resp.Body != http.NoBody:
 		r.body = &body{src: decoded(x)}
 		js.TrackUnread(c.vm, r.body.src)
@@ -146,7 +146,7 @@ func (c *classes) rangeError(text string) {
 // nullBodyStatuses lists the status codes that allow no body.
 var nullBodyStatuses = []int{http.StatusSwitchingProtocols, http.StatusNoContent, http.StatusResetContent, http.StatusNotModified}
 
-// content sets the response body.
+// content sets r's body to v. It throws if v is not empty and r.status allows no body.
 func (r *Response) content(what string, v goja.Value) {
 	if native.Missing(v) {
 		return

@@ -16,11 +16,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// Services returns the base URL and the transport of a service in a namespace. Its error is shown to the script's
-// author. It may block until the services are available.
+// Services is a function that looks up a DGate service by namespace and name, and returns the service's base URL and
+// transport. It may block until the services are available. Its error message is shown to the script's author.
 type Services func(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, _ error)
 
-// service is the destination of a request to a named service.
+// service is the destination of a request that a script sends with service(name).fetch.
 type service struct {
 	base *url.URL
 	to   http.RoundTripper
@@ -89,8 +89,8 @@ func (r *Request) countLoop(vm *js.VM, what string) {
 	r.header[loopHeader] = append(slices.Clone(before), "dgate")
 }
 
-// has reports whether u is at or below the service's base URL. The target of a redirect may not be, and must then not
-// use the service's transport.
+// has reports whether u is at or below the service's base URL. A redirect can lead to a URL outside the service, which
+// must not be requested through the service's transport.
 func (s *service) has(u *url.URL) bool {
 	return sameOrigin(s.base, u) && (u.EscapedPath() == s.base.EscapedPath() || strings.HasPrefix(u.EscapedPath(), s.base.EscapedPath()+"/"))
 }

@@ -21,7 +21,7 @@ import (
 type exchange struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	release func() bool // detaches the exchange from the call's context
+	release func() bool // stops ctx from being canceled when the hook call ends
 	timer   *time.Timer // enforces the timeout; nil if there is no timeout
 	reason  goja.Value  // the script's abort reason, or nil
 	piping  bool        // the script is still producing the request body
@@ -33,7 +33,8 @@ type exchange struct {
 	took       time.Duration
 }
 
-// newExchange returns an exchange that is bound to a call's context. timeout includes reading the body; 0 means none.
+// newExchange returns an exchange that is canceled when call, the context of the hook call, is done. timeout limits the
+// whole exchange, including reading the response body; 0 means no limit.
 func newExchange(call context.Context, timeout time.Duration) *exchange {
 	x := new(exchange)
 	x.ctx, x.cancel = context.WithCancelCause(context.WithoutCancel(call))
@@ -70,7 +71,7 @@ func (x *exchange) end() {
 // errAborted is the cancellation cause of an exchange that a script has aborted.
 var errAborted = errors.New("aborted")
 
-// abort cancels the exchange with a reason that the script will see.
+// abort cancels the request and rejects the promise of fetch with reason. Only the first call has an effect.
 func (x *exchange) abort(reason goja.Value) {
 	if x.reason == nil {
 		x.reason = reason
@@ -80,7 +81,8 @@ func (x *exchange) abort(reason goja.Value) {
 	}
 }
 
-// failed returns the cancellation cause if the exchange was canceled, or else err as a network error.
+// failed returns the error to report for the I/O error err. That is the cause of the cancellation, such as a timeout,
+// if x was canceled, and otherwise err wrapped in a networkError.
 func (x *exchange) failed(err error) error {
 	if cause := context.Cause(x.ctx); cause != nil {
 		return cause
@@ -128,10 +130,11 @@ func (s *source) Close() error {
 	return nil
 }
 
-// Open implements [js.Unread] for a fetched response.
+// Open implements [js.Unread]. It reports whether the script can still read the body of a fetched response.
 func (s *source) Open() bool { return !s.sent && s.x.ctx.Err() == nil }
 
-// Buffer implements [js.Unread] for a fetched response.
+// Buffer implements [js.Unread]. It reads the rest of a fetched response into memory, so that the script can read it
+// after the hook call has ended.
 func (s *source) Buffer(limit int64, deadline time.Time) (int64, error) {
 	defer time.AfterFunc(time.Until(deadline), func() { s.x.cancel(nil) }).Stop()
 	data, err := s.all(limit, nil)
@@ -187,7 +190,9 @@ func (s *source) fail(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
 		panic(s.x.reason)
 	}
-	if errors.Is(err, context.Canceled) { // the script cached a response from a finished call, so do not reuse the VM
+	// A canceled read means that the script cached this response during a hook call that has since ended. Retire the
+	// VM, so that later requests do not find the unreadable response too.
+	if errors.Is(err, context.Canceled) {
 		js.Retire(vm)
 	}
 	vm.Throw(err)

@@ -18,7 +18,7 @@ var (
 // also matches complete percent-escapes, so that escapeStrict can skip them.
 var notInURI = regexp.MustCompile(`%[[:xdigit:]]{2}|[%|^]`)
 
-// parseURL reads a URL as browsers do.
+// parseURL parses an absolute http or https URL according to the WHATWG URL standard, as browsers do.
 func parseURL(raw string) (*url.URL, error) {
 	parsed, err := weburl.Parse(raw)
 	if err != nil {

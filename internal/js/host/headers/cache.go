@@ -15,7 +15,7 @@ import (
 // maxNames bounds the VM's cache of canonical header names.
 const maxNames = 512
 
-// cache is the state shared by all views of one VM.
+// cache holds the state that all header objects ([View]) of one VM share.
 type cache struct {
 	vm      *js.VM
 	members native.Members[*cache]
@@ -23,7 +23,7 @@ type cache struct {
 	names   map[string]string // maps header names as scripts spell them to their canonical form
 	empty   goja.Value
 	class   *native.Made // nil until Headers is first used
-	last    *View        // the View on which a method was last looked up; probably the next receiver
+	last    *View        // the View on which a method was last looked up; a fast path for cache.of
 }
 
 type cacheKey struct{}
@@ -96,7 +96,7 @@ func refuseSymbol(vm *js.VM, v goja.Value) {
 	}
 }
 
-// Line replaces the control characters of s by spaces.
+// Line makes s a valid header value by replacing each control character except tab with a space.
 func Line(s string) string {
 	if httpguts.ValidHeaderFieldValue(s) {
 		return s

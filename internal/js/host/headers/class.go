@@ -40,8 +40,8 @@ func (c *cache) headers() *native.Made {
 	return c.class
 }
 
-// webMethods are the methods of Headers. The nonstandard methods add, clone, del and values(name) exist for consistency
-// with the gateway's other header objects.
+// webMethods holds the methods of the standard Headers class. The nonstandard methods add, clone, del and values(name)
+// exist for consistency with objects such as ctx.request().headers.
 var webMethods = map[string]native.Method[*cache]{
 	"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		name := c.nameArg("get", call)

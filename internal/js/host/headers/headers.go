@@ -15,7 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Guard controls access to a view. Check throws if the view may no longer be used.
+// Guard controls a script's access to a [View]. Check is called before each access, and throws if the View may no
+// longer be used.
 type Guard interface{ Check() }
 
 // View is the JavaScript object for one http.Header. Its zero value is ready for Open.
@@ -47,7 +48,8 @@ func (v *View) check() {
 	}
 }
 
-// Get implements goja.DynamicObject. It returns a method, or the joined values of a header.
+// Get implements goja.DynamicObject. It returns the method named key, or else the values of the header key, joined with
+// commas.
 func (v *View) Get(key string) goja.Value {
 	v.check()
 	if !v.web {

@@ -6,8 +6,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// methods holds the methods of a header object. It is filled in by init, because the clone method refers back to it and
-// would cause an initialization cycle.
+// methods holds the methods of objects such as ctx.request().headers; the standard Headers class uses webMethods. The
+// map is assigned in init, because the clone method refers back to it, which would be an initialization cycle.
 var methods map[string]native.Method[*cache]
 
 func init() {

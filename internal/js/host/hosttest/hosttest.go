@@ -1,4 +1,4 @@
-// Package hosttest runs snippets of script against host modules, for their tests.
+// Package hosttest helps to test host modules by running JavaScript snippets that use them.
 package hosttest
 
 import (
@@ -31,7 +31,7 @@ func (s scope) Namespace() string { return s.namespace }
 // expected error message.
 type Case struct{ Code, Want, Err string }
 
-// Run runs the cases.
+// Run runs each case as a parallel subtest.
 func (h Host) Run(t *testing.T, cases map[string]Case) {
 	t.Helper()
 	for name, tt := range cases {

@@ -58,7 +58,8 @@ type rule struct {
 	handlers map[markup.Kind]goja.Callable
 }
 
-// newRule implements rule(handlers, selector). Document handlers have no selector.
+// newRule implements rule(handlers, selector) for htmlrewriter.js. selector is undefined if the handlers were passed to
+// HTMLRewriter.onDocument.
 func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 	what, names := "HTMLRewriter.onDocument", map[markup.Kind]string{markup.Text: "text", markup.Comment: "comments"}
 	r := &rule{this: call.Argument(0), handlers: map[markup.Kind]goja.Callable{}}
@@ -95,12 +96,12 @@ type session struct {
 	rules   []*rule
 	read    goja.Callable // read(content, fill) passes the text of a stream or Response to fill, and returns a promise
 	doc     *markup.Rewriter
-	fresh   bool // input has arrived or ended since the last call of advance
+	fresh   bool // whether doc.Write or doc.Close was called since the last call of advance
 
-	unit    *markup.Unit // the unit that handlers may change, or nil
+	unit    *markup.Unit // the tag, text or comment that is being passed to handlers, or nil
 	object  goja.Value   // the JavaScript object for unit
 	called  int          // the number of handlers already called for unit
-	reading []goja.Value // promises for inserted content that is still being read
+	reading []goja.Value // promises for streams and Responses that handlers inserted; awaited before advancing
 }
 
 func sessionOf(call goja.FunctionCall) *session {
@@ -108,7 +109,7 @@ func sessionOf(call goja.FunctionCall) *session {
 	return s
 }
 
-// open implements open(rules, contentType, read).
+// open implements open(rules, contentType, read) for htmlrewriter.js. It returns a session that rewrites one document.
 func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 	s := &session{vm: vm, classes: classesOf(vm), read: native.Callback(vm, "read", call.Argument(2))}
 	var err error
@@ -128,8 +129,9 @@ func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().NewDynamicObject(s)
 }
 
-// run calls handlers until it has to pause. It returns either a promise that the caller must await, or a string:
-// "input" if more input is needed, "output" if the output must be taken first, or "done".
+// run rewrites the buffered input and calls the script's handlers until it has to pause. Its result tells
+// htmlrewriter.js how to continue: a promise must be awaited, "input" asks for more input, "output" asks to collect the
+// buffered output, and "done" means that the document is complete.
 func (s *session) run() goja.Value {
 	for {
 		if handler, this := s.nextHandler(); handler != nil {
@@ -173,7 +175,8 @@ func (s *session) nextHandler() (handler goja.Callable, this goja.Value) {
 	return nil, nil
 }
 
-// advance moves to the next unit. The time spent scanning large input is not charged to the CPU limit.
+// advance sets s.unit to the next part of the document that has a handler, or to nil if the rewriter has paused or
+// finished. The time spent scanning large input is not charged to the CPU limit.
 func (s *session) advance() {
 	size := 0
 	if s.fresh {

@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// shapes lists the JavaScript class name, properties and methods for each kind of unit.
+// shapes describes the JavaScript objects that HTMLRewriter handlers receive: the class name, properties and methods
+// for each kind of [markup.Unit].
 var shapes = map[markup.Kind]struct {
 	name                string
 	properties, methods []string
@@ -27,7 +28,7 @@ var shapes = map[markup.Kind]struct {
 	markup.End:     {"DocumentEnd", nil, []string{"append"}},
 }
 
-// classes holds the prototypes of one VM.
+// classes caches one VM's prototypes for the classes listed in shapes.
 type classes struct{ prototypes map[markup.Kind]*goja.Object }
 
 type classesKey struct{}
@@ -36,7 +37,7 @@ func classesOf(vm *js.VM) *classes {
 	return vm.Value(classesKey{}, func(*js.VM) any { return &classes{map[markup.Kind]*goja.Object{}} }).(*classes)
 }
 
-// object returns a new JavaScript object for the session's current unit.
+// object wraps s.unit in a new JavaScript object, to be passed to the script's handlers.
 func (c *classes) object(s *session) goja.Value {
 	vm, kind := s.vm, s.unit.Kind
 	proto := c.prototypes[kind]
@@ -69,8 +70,8 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 	return proto
 }
 
-// methods implements the JavaScript methods of units. If a function returns nil, the script receives "this", which
-// allows chaining.
+// methods implements the methods of the objects that handlers receive, such as Element. If a function returns nil, the
+// JavaScript method returns "this", which allows chaining.
 var methods = map[string]func(*view, goja.FunctionCall) goja.Value{
 	"before":               inserting((*markup.Unit).Before),
 	"after":                inserting((*markup.Unit).After),
@@ -135,7 +136,7 @@ func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.Func
 	}
 }
 
-// view exposes a unit to scripts as a goja.DynamicObject.
+// view is the goja.DynamicObject through which a handler accesses an element, text or other [markup.Unit].
 type view struct {
 	s *session
 	*markup.Unit

@@ -29,7 +29,7 @@ const (
 	maxIssuers = 100
 )
 
-// Module returns the module. It fetches issuers' keys through transport.
+// Module returns the module "dgate/jwt". It fetches the public keys of token issuers through transport.
 func Module(transport http.RoundTripper) js.Module {
 	r := &remotes{client: jwt.Client(transport), known: map[string]*jwt.Remote{}}
 	return js.Module{Name: "dgate/jwt", Exports: []js.Export{native.Function("verify", 2, r.verify), native.Function("sign", 2, sign)}}
@@ -150,7 +150,7 @@ func (o options) claims(v goja.Value) []byte {
 	o.vm.Must(err)
 	var claims map[string]any
 	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.UseNumber() // preserves number literals
+	dec.UseNumber() // avoids rounding numbers to float64
 	if dec.Decode(&claims) != nil || claims == nil {
 		o.fail("the claims must be an object")
 	}

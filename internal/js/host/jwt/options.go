@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// options wraps a function's options argument. Its methods throw on invalid values.
+// options wraps the options argument of verify or sign. Its methods throw on invalid values.
 type options struct {
 	vm   *js.VM
 	what string // the function's name, for errors
@@ -48,7 +48,8 @@ func (o options) fail(format string, args ...any) {
 	o.vm.ThrowType("%s: %s", o.what, fmt.Sprintf(format, args...))
 }
 
-// only returns the name of the one option in names that is set, or "" if none is. It throws if several are set.
+// only checks the mutually exclusive options listed in names. It returns the name of the option that is set, or "" if
+// none is, and throws if several are set.
 func (o options) only(names ...string) string {
 	names = slices.DeleteFunc(names, func(name string) bool { return o.obj.Get(name) == nil })
 	if len(names) > 1 {
@@ -114,7 +115,8 @@ func (o options) span(name string) time.Duration {
 	return d
 }
 
-// algorithm returns the named algorithm, and throws unless the key supports it.
+// algorithm returns name as a signature algorithm. It throws unless name is in the list "of", which holds the
+// algorithms that the key supports.
 func (o options) algorithm(option, name string, of []jose.SignatureAlgorithm) jose.SignatureAlgorithm {
 	if !slices.Contains(of, jose.SignatureAlgorithm(name)) {
 		o.fail("%s: %q does not match this key type, which supports %s", option, name, jwt.Names(of))

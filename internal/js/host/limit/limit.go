@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// Module returns the module.
+// Module returns the module "dgate/limit".
 func Module(limiter *ratelimit.Limiter) js.Module {
 	return js.Module{Name: "dgate/limit", Exports: []js.Export{
 		native.Function("take", 3, func(vm *js.VM, call goja.FunctionCall) goja.Value { return take(vm, limiter, call) }),
@@ -35,9 +35,9 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	if o.cost == 0 {
 		claim.Cost, claim.Mode = 1, ratelimit.Peek
 	}
-	// During a rehearsal, record the arguments so that the report shows a changed limit. Comparing responses is not
-	// enough: a rehearsal's counters start at zero, so the replayed requests may reach neither the old nor the new
-	// limit.
+	// A rehearsal replays requests against the old and the new configuration and reports the differences. Record the
+	// arguments of take, so that a changed limit is reported. The responses alone may not differ: a rehearsal's
+	// counters start at zero, so the replayed requests may reach neither limit.
 	if run := rehearsal.Of(vm.Context()); run != nil {
 		run.Did(rehearsal.Effect{Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, o.burst, o.cost, o.timezone}})
 	}

@@ -8,13 +8,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Class describes a JavaScript class whose instances are backed by Go data. C is the host package's per-VM state.
+// Class describes a JavaScript class whose instances are backed by Go data. C is the type of the per-VM state that is
+// passed to New and to every method.
 type Class[C any] struct {
 	// Name is the name of the class.
 	Name string
 	// Arity is the constructor's length property.
 	Arity int
-	// New creates the data of an instance. It throws by panicking.
+	// New implements the constructor: it returns the Go data behind a new instance. It throws by panicking.
 	New func(c C, call goja.ConstructorCall) goja.DynamicObject
 	// Methods holds the instance methods. Static holds the static methods.
 	Methods, Static map[string]Method[C]
@@ -79,8 +80,8 @@ func Methods[C any](vm *js.VM, c C, table map[string]Method[C]) *goja.Object {
 	return vm.Runtime().NewDynamicObject(&lazyMethods[C]{vm: vm, c: c, members: Members[C]{Table: table}})
 }
 
-// lazyMethods creates a class's methods on first use. It sits above the class's prototype in the prototype chain, so
-// scripts can override methods on the prototype.
+// lazyMethods is an object that creates a class's methods on first use. The class's prototype inherits from it, so a
+// script can override a method by assigning to that prototype.
 type lazyMethods[C any] struct {
 	vm      *js.VM
 	c       C

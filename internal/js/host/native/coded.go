@@ -7,13 +7,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Coded wraps a store error so that scripts see an Error with a code property, such as "not_found", and with a fields
-// property if there are field errors.
+// Coded wraps err so that scripts see an Error whose code property is [resource.CodeOf] of err, such as "not_found". If
+// err reports invalid fields, the Error lists them in a fields property.
 func Coded(err error) error { return &coded{err} }
 
 type coded struct{ error }
 
-// Unwrap returns the store error.
+// Unwrap returns the error that was passed to [Coded].
 func (e *coded) Unwrap() error { return e.error }
 
 // Object returns the JavaScript error object, for js.VM.Error.

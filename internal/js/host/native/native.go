@@ -17,7 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Method describes a method of a host object. C is the host package's per-VM state.
+// Method describes a JavaScript method that is implemented in Go. C is the type of the per-VM state that is passed to
+// Call.
 type Method[C any] struct {
 	// Arity is the function's length property.
 	Arity int
@@ -25,7 +26,7 @@ type Method[C any] struct {
 	Call func(c C, call goja.FunctionCall) goja.Value
 }
 
-// Members holds the methods of one kind of object on one VM.
+// Members creates the JavaScript functions for a table of methods on first use, and caches them for one VM.
 type Members[C any] struct {
 	// Table holds the methods by name. All VMs share it.
 	Table map[string]Method[C]
@@ -55,7 +56,7 @@ func (m *Members[C]) Get(vm *js.VM, c C, name string) goja.Value {
 	return fn
 }
 
-// Function returns a module export or global that is a native function.
+// Function returns a module export or global whose value is a JavaScript function implemented by fn.
 func Function(name string, arity int, fn func(*js.VM, goja.FunctionCall) goja.Value) js.Export {
 	return js.Export{Name: name, New: func(vm *js.VM) goja.Value {
 		return vm.Func(name, arity, func(call goja.FunctionCall) goja.Value { return fn(vm, call) })
@@ -89,7 +90,7 @@ func Construct(vm *js.VM, name string, args ...goja.Value) goja.Value {
 	return Rethrow(vm.Runtime().New(vm.Runtime().GlobalObject().Get(name), args...))
 }
 
-// Uint8Array returns an array over data, which the caller must no longer use.
+// Uint8Array returns a JavaScript Uint8Array backed by data. The caller must not use data afterwards.
 func Uint8Array(vm *js.VM, data []byte) goja.Value {
 	return Construct(vm, "Uint8Array", vm.ArrayBuffer(data))
 }
@@ -118,8 +119,9 @@ func Promise(vm *js.VM, fn func() goja.Value) goja.Value {
 	return promise
 }
 
-// Entries calls fn for each own enumerable property of obj. It uses JavaScript's Object.entries, because obj.Keys
-// returns Go strings, with which obj.Get cannot find a name that contains a lone surrogate.
+// Entries calls fn for each own enumerable property of obj. It uses JavaScript's Object.entries instead of obj.Keys and
+// obj.Get. obj.Keys converts names to Go strings, which corrupts lone surrogates, so obj.Get would not find those
+// properties.
 func Entries(vm *js.VM, obj *goja.Object, fn func(name, v goja.Value)) {
 	class, _ := vm.Runtime().GlobalObject().Get("Object").(*goja.Object)
 	list := Invoke(Callback(vm, "Object.entries", class.Get("entries")), class, obj)
@@ -258,9 +260,9 @@ func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 // maxTrusted is the largest declared body size for which the buffer is allocated in advance.
 const maxTrusted = 1 << 20
 
-// ReadAll is like [io.ReadAll], but preallocates the buffer for a small body. size is the declared length, or -1 if
-// unknown. A buffer that grows on demand ends up with unused capacity, which takes memory but is not charged to the
-// memory budget.
+// ReadAll is like [io.ReadAll], but preallocates the buffer if size, the declared length, is at most maxTrusted. Pass
+// -1 if the length is unknown. Preallocating avoids the spare capacity of a growing buffer, which the memory budget for
+// bodies does not count.
 func ReadAll(r io.Reader, size int64) ([]byte, error) {
 	if size < 0 || size > maxTrusted {
 		return io.ReadAll(r)

@@ -22,19 +22,20 @@ func NewScript(name, source string, args func(*js.VM) []goja.Value) *Script {
 	return &Script{name, sync.OnceValue(func() *goja.Program { return goja.MustCompile(name, source, true) }), args}
 }
 
-// Needs returns an args function for [NewScript]. The script receives one object, with exports as its properties.
+// Needs returns an args function for [NewScript] that passes a single argument to the script: an object with one
+// property for each of the given exports.
 func Needs(exports ...js.Export) func(*js.VM) []goja.Value {
 	return func(vm *js.VM) []goja.Value { return []goja.Value{vm.Lazy(exports)} }
 }
 
-// made holds a script's result on one VM. The object is nil until the script has run.
+// made caches the object that a Script's function returned on one VM. Object is nil until the function has run.
 type made struct{ *goja.Object }
 
 func (s *Script) made(vm *js.VM) *made {
 	return vm.Value(s, func(*js.VM) any { return new(made) }).(*made)
 }
 
-// Object returns the script's result, running the script if necessary.
+// Object returns the object that the script's function returns. It calls the function on first use on each VM.
 func (s *Script) Object(vm *js.VM) *goja.Object {
 	m := s.made(vm)
 	if m.Object == nil {
@@ -49,7 +50,7 @@ func (s *Script) Object(vm *js.VM) *goja.Object {
 	return m.Object
 }
 
-// Exports returns the named properties of the script's result as exports.
+// Exports returns an export for each of the named properties of [Script.Object].
 func (s *Script) Exports(names ...string) []js.Export {
 	exports := make([]js.Export, len(names))
 	for i, name := range names {
@@ -58,7 +59,7 @@ func (s *Script) Exports(names ...string) []js.Export {
 	return exports
 }
 
-// Call calls one of the functions that the script returns.
+// Call calls the function in the named property of [Script.Object].
 func (s *Script) Call(vm *js.VM, name string, args ...goja.Value) goja.Value {
 	return Invoke(Callback(vm, name, s.Object(vm).Get(name)), goja.Undefined(), args...)
 }

@@ -28,7 +28,8 @@ type module struct {
 	needs   []js.Export
 }
 
-// Modules returns the modules. hashes holds the exports of "dgate/crypto", and web is the global crypto.
+// Modules returns this package's Node.js modules. Node's "crypto" is built on hashes, the exports of "dgate/crypto",
+// and on web, the Web Crypto global.
 func Modules(hashes []js.Export, web js.Global) []js.Module {
 	list := []module{
 		{name: "path", exports: []string{"basename", "delimiter", "dirname", "extname", "format", "isAbsolute", "join", "normalize", "parse", "posix", "relative", "resolve", "sep"}},
@@ -51,7 +52,7 @@ func Modules(hashes []js.Export, web js.Global) []js.Module {
 	return modules
 }
 
-// module converts m to a host module. The script's result is the default export.
+// module converts m to a js.Module. The object that m's JavaScript source returns becomes the default export.
 func (m module) module() js.Module {
 	source, _ := files.ReadFile(path.Base(m.name) + ".js") // cannot fail: the file is embedded
 	script := native.NewScript(m.name, string(source), native.Needs(m.needs...))

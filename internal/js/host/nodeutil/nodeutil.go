@@ -39,7 +39,8 @@ var source string
 
 var script = native.NewScript("util", source, nil)
 
-// newInspect creates inspect(value, options) and inspect(value, showHidden, depth). Only the depth option is supported.
+// newInspect creates util.inspect, which accepts (value, options) or (value, showHidden, depth). All options except
+// depth are ignored.
 func newInspect(vm *js.VM) goja.Value {
 	fn := vm.Func("inspect", 2, func(call goja.FunctionCall) goja.Value {
 		depth := call.Argument(2)

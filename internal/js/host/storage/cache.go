@@ -23,7 +23,7 @@ type Cache struct {
 	mu      sync.Mutex
 	entries *simplelru.LRU[key, entry]
 	size    int
-	live    *Cache // the real cache, if this Cache was created by Replayed; otherwise nil
+	live    *Cache // if set, this Cache has no entries of its own and only reads from live; see Replayed
 }
 
 type key struct{ namespace, id string }
@@ -43,7 +43,7 @@ func New() *Cache {
 	return c
 }
 
-// peek is like get, but does not modify the cache.
+// peek is like get, but neither updates the LRU order nor removes an expired entry.
 func (c *Cache) peek(k key) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -65,7 +65,8 @@ func (c *Cache) get(k key) []byte {
 	return e.value
 }
 
-// set stores a value until expires, or until it is evicted if expires is zero.
+// set stores value under k, and evicts the least recently used entries if the cache is too large. A zero expires means
+// that the value does not expire.
 func (c *Cache) set(k key, value []byte, expires time.Time) {
 	e := entry{value, expires}
 	c.mu.Lock()

@@ -17,8 +17,8 @@ type store interface {
 	remove(k key) bool
 }
 
-// Replayed returns a view of c for requests that a rehearsal replays. A replayed request sees the values that the
-// original request saw, and its writes never reach c.
+// Replayed returns a view of c for rehearsals, which replay recorded requests to test a change. A replayed request sees
+// the values that the original request saw, and its writes never reach c.
 func (c *Cache) Replayed() *Cache { return &Cache{live: c} }
 
 // storeFor returns the store through which the running call must access k. If the request is being recorded for a
@@ -51,7 +51,9 @@ func (r replay) get(k key) []byte {
 	if value, ok := r.written.Load(k); ok {
 		return value.([]byte)
 	}
-	r.run.Start.Saw(k, r.live.peek(k)) // Saw keeps the first value, so all replays of the request read the same value
+	// If no value of k was recorded for this request, record the live value now. Saw never overwrites a recorded value,
+	// so all replays of the request read the same one.
+	r.run.Start.Saw(k, r.live.peek(k))
 	value, _ := r.run.Start.Seen(k)
 	return value
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Module returns the module.
+// Module returns the module "dgate/storage", backed by c.
 func (c *Cache) Module() js.Module {
 	return js.Module{Name: "dgate/storage", Exports: []js.Export{
 		native.Function("setCache", 3, c.setCache),

@@ -59,7 +59,7 @@ func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("%s: the format %q is unknown, expected gzip, deflate or deflate-raw", class, name)
 	}
 	r, w := io.Pipe()
-	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) }) // unblock the pipe when the call ends
+	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) }) // unblock the pipe when the hook call ends
 	var in io.WriteCloser = w
 	var out io.ReadCloser = r
 	if class == "CompressionStream" {
@@ -125,7 +125,8 @@ func (i *inflater) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// fail closes the pipe with an error, which stops the writer.
+// fail converts the decompression error err to a TypeError and returns it. It also closes the pipe with that error, so
+// that writes to the DecompressionStream fail too.
 func (i *inflater) fail(err error) error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF

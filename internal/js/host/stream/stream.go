@@ -40,7 +40,9 @@ var (
 			s := sourceArg(call)
 			_ = s.Close() // Read has reported any relevant error
 			if s.canceled != nil {
-				s.canceled(nil) // nil leaves the pull's promise unrejected: the stream has already settled its pending reads
+				// Mark the pending Read as canceled, so that the VM stays reusable. The nil reason avoids rejecting the
+				// promise of s.pull: the stream has already settled the script's pending reads.
+				s.canceled(nil)
 			}
 			return goja.Undefined()
 		}),
@@ -75,7 +77,7 @@ type source struct {
 	io.ReadCloser
 	fail     func(*js.VM, error)
 	err      error            // the error of the last Read, reported after any bytes that came with it
-	canceled func(goja.Value) // marks the latest pull as canceled; nil before the first pull
+	canceled func(goja.Value) // the cancel function from js.Cancelable for the latest pull; nil before the first
 }
 
 func sourceArg(call goja.FunctionCall) *source {
@@ -88,7 +90,7 @@ const chunkSize = 32 << 10
 
 var buffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 
-// pull returns a promise of the next chunk, or undefined at the end.
+// pull reads the next chunk on another goroutine and returns a promise of it. At EOF, the result is undefined.
 func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 	if s.err != nil {
 		return s.end(vm)
@@ -172,7 +174,7 @@ func Take(vm *js.VM, stream *goja.Object) (io.ReadCloser, bool) {
 	return s.ReadCloser, true
 }
 
-// Tee locks a stream and returns two branches of it, which share no buffers.
+// Tee locks stream and returns two new streams that each yield all of its content. Their chunks share no memory.
 func Tee(vm *js.VM, stream *goja.Object) (a, b *goja.Object) {
 	rt := vm.Runtime()
 	pair := readable.Call(vm, "tee", stream, rt.ToValue(true)).ToObject(rt)

@@ -20,8 +20,8 @@ import (
 // Name is the import name of the module.
 const Name = "dgate/test"
 
-// Run is the name of the function that [Runner] exports. Given an index, the function runs that test. Without an
-// argument, it returns all [Test]s as JSON.
+// Run is the name of the function that [Runner] exports. run() returns a JSON array with a [Test] for each test in the
+// file, and run(i) runs the test at index i.
 const Run = "run"
 
 // Test describes a test in a file.

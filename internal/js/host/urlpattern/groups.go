@@ -14,8 +14,8 @@ type group struct {
 	source   string
 }
 
-// groupsOf lists the groups in one component of a normalized pattern. path is true for the pathname component, where a
-// slash directly before a group counts as that group's prefix.
+// groupsOf lists the capture groups in pattern, the normalized pattern for one URL component. path is true for the
+// pathname, where a slash directly before a group is optional or repeated together with that group, as in "/:id*".
 func groupsOf(pattern string, path bool) []group {
 	var groups []group
 	unnamed, braces := 0, false

@@ -41,7 +41,8 @@ func Global() js.Global { return script.Exports("URLPattern")[0] }
 // components lists the parts of a URL. Every per-component array in this package uses the same order.
 var components = [...]string{"protocol", "username", "password", "hostname", "port", "pathname", "search", "hash"}
 
-// pattern is a compiled pattern. Its properties are the normalized components and hasRegExpGroups.
+// pattern is a compiled URLPattern. Its JavaScript properties are hasRegExpGroups and the normalized pattern string of
+// each URL component.
 type pattern struct {
 	native.Opaque
 	vm     *js.VM
@@ -108,7 +109,8 @@ func match(vm *js.VM, call goja.FunctionCall) (*pattern, *spec.URLPatternResult)
 	return p, p.spec.Exec(text(vm, "the URL", call.Argument(1), maxInput), text(vm, "baseURL", call.Argument(2), maxInput))
 }
 
-// exec returns the components of a match, or null.
+// exec implements exec(pattern, input, base). It returns an object with the input and the captured groups of each URL
+// component, or null if the URL does not match.
 func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	p, r := match(vm, call)
 	if r == nil {
@@ -146,8 +148,8 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 	return init
 }
 
-// text converts v to a string, and throws if it exceeds limit bytes. Reporting "no match" instead would let a long URL
-// pass a deny list.
+// text converts v to a string, and throws if it exceeds limit bytes. Treating an oversized URL as a mismatch instead
+// would let it bypass a script that blocks matching URLs.
 func text(vm *js.VM, what string, v goja.Value, limit int) string {
 	s := native.Text(v)
 	if len(s) > limit {

@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Module returns the module.
+// Module returns the module "dgate/util".
 func Module() js.Module {
 	return js.Module{Name: "dgate/util", Exports: []js.Export{
 		{Name: "readWriteBody", New: func(vm *js.VM) goja.Value { return script.Object(vm) }},

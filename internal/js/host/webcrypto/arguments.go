@@ -14,17 +14,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// hashes maps Web Crypto names to hash functions. Their New methods work because package host/crypto imports the
-// implementations, which registers them.
+// hashes maps Web Crypto names to hash functions. crypto.Hash.New panics unless the hash's package is linked into the
+// binary; package host/crypto imports all of those packages.
 var hashes = map[string]gocrypto.Hash{
 	"SHA-1": gocrypto.SHA1, "SHA-256": gocrypto.SHA256, "SHA-384": gocrypto.SHA384, "SHA-512": gocrypto.SHA512,
 }
 
-// params is an algorithm argument: its name and parameters.
+// params is the algorithm argument of a crypto.subtle method, such as "SHA-256" or {name: "AES-GCM", iv}.
 type params struct {
 	vm   *js.VM
-	what string // the operation, for messages
-	name string // as the script spelled it
+	what string // the crypto.subtle method, such as "sign"; used in errors and to check key usages
+	name string // the algorithm's name, as the script spelled it
 	obj  *goja.Object
 }
 
@@ -50,7 +50,7 @@ func (p params) get(name string) goja.Value {
 	return goja.Undefined()
 }
 
-// scheme returns the scheme that p names.
+// scheme looks up the algorithm p.name, ignoring case. It throws if the algorithm is not supported.
 func (p params) scheme() *scheme {
 	for i := range schemes {
 		if strings.EqualFold(schemes[i].name, p.name) {
@@ -69,7 +69,8 @@ func (p params) unsupported(what, name string, known []string) {
 	domexception.Throw(p.vm, "NotSupportedError", "%s: the %s %q is not supported, expected one of %s", p.what, what, name, strings.Join(known, ", "))
 }
 
-// hash returns the hash function named by the algorithm's "hash" parameter.
+// hash returns the algorithm's "hash" parameter as a canonical name, such as "SHA-256". It throws if the hash is
+// missing or not supported.
 func (p params) hash() string { return hashOf(p.vm, p.what, p.get("hash")) }
 
 func hashOf(vm *js.VM, what string, v goja.Value) string {
@@ -86,7 +87,7 @@ func hashOf(vm *js.VM, what string, v goja.Value) string {
 	return ""
 }
 
-// curve returns the elliptic curve named by the algorithm's "namedCurve" parameter.
+// curve returns the algorithm's "namedCurve" parameter, such as "P-256". It throws if the curve is not supported.
 func (p params) curve() string {
 	name := native.Text(p.get("namedCurve"))
 	if curves[name] == nil {

@@ -51,7 +51,7 @@ func encryption(p params, k *key) transform {
 	return nil
 }
 
-// decryption returns the inverse of encryption.
+// decryption returns the transform that decrypts with k and the parameters p.
 func decryption(p params, k *key) transform {
 	switch k.scheme.name {
 	case "AES-GCM":
@@ -196,7 +196,8 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 	return importKey(vm, []goja.Value{args[0], v, args[4], args[5], args[6]})
 }
 
-// wrapStart is the default initial value of RFC 3394.
+// wrapStart is the default initial value of the AES key wrap (RFC 3394). unwrapAES checks it to detect a wrong key or
+// modified data.
 const wrapStart = "\xa6\xa6\xa6\xa6\xa6\xa6\xa6\xa6"
 
 // wrapAES implements the AES key wrap of RFC 3394.

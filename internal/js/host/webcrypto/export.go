@@ -81,7 +81,8 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 	return done(nil, domexception.Errorf("NotSupportedError", "generateKey: %s keys cannot be generated here; generate them elsewhere and import them", k.scheme.name))
 }
 
-// length returns the size of a secret key in bits. For HMAC, it defaults to the block size of the hash.
+// length returns the size in bits that p requests for the new secret key k. For HMAC, the size defaults to the block
+// size of the hash.
 func (k *key) length(p params) int {
 	if v := p.get("length"); k.hash != "" && goja.IsUndefined(v) {
 		return 8 * hashes[k.hash].New().BlockSize()
@@ -93,7 +94,8 @@ func (k *key) length(p params) int {
 	return n
 }
 
-// pairOf returns a key pair, with the usages of k divided between the private and the public key.
+// pairOf returns a completed job whose result is a key pair. Both keys are copies of k with the given key material, and
+// each keeps only the usages that apply to it.
 func pairOf(k *key, private, public any) job {
 	forPrivate, forPublic := []string{"sign"}, []string{"verify"}
 	if k.scheme.sign == nil {

@@ -88,7 +88,8 @@ func dataError(format string, args ...any) error {
 	return domexception.Errorf("DataError", "importKey: "+format, args...)
 }
 
-// check returns an error if the key material does not suit the scheme.
+// check returns an error if k.material has the wrong type, size or curve for k's algorithm, or if k is extractable and
+// the algorithm forbids that.
 func (k *key) check() error {
 	switch m := k.material.(type) {
 	case []byte:

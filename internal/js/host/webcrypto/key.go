@@ -25,7 +25,7 @@ type key struct {
 	usages      []string
 
 	class *keyClass
-	made  map[string]goja.Value // cached object-valued properties
+	made  map[string]goja.Value // caches the JavaScript values of the properties "usages" and "algorithm"
 }
 
 // keyPair is a CryptoKeyPair.
@@ -42,7 +42,7 @@ func (k *key) kind() string {
 	return "secret"
 }
 
-// permit returns an error unless the key's usages are valid for its scheme and its type (public, private or secret).
+// permit returns an error unless k.usages is valid for k's algorithm and type (public, private or secret).
 func (k *key) permit(what string) error {
 	allowed := k.scheme.usages[k.kind()]
 	for _, u := range k.usages {
@@ -63,7 +63,8 @@ func orNothing(list []string) string {
 	return strings.Join(list, ", ")
 }
 
-// keyArg returns v as a CryptoKey. It throws unless the key matches the algorithm p and may be used for the operation.
+// keyArg returns v as a CryptoKey. It throws unless the key is for the algorithm p and its usages include the operation
+// p.what.
 func keyArg(p params, v goja.Value) *key {
 	k := keyOf(p.vm, p.what, v)
 	if s := p.scheme(); s != k.scheme {

@@ -10,8 +10,8 @@ import (
 	"math/big"
 )
 
-// rsaNumbers are the numbers of a private RSA key, in the order of an RSAPrivateKey
-// of PKCS #1. Keys of more than two primes are not supported.
+// rsaNumbers holds the integers of an RSA private key. Its fields are in the order of the ASN.1 structure RSAPrivateKey
+// of PKCS #1. Keys with more than two primes are not supported.
 type rsaNumbers struct {
 	Version int
 	N       *big.Int
@@ -26,7 +26,8 @@ type rsaNumbers struct {
 // rsaEncryption is the OID of RSA keys in PKCS #8.
 const rsaEncryption = "1.2.840.113549.1.1.1"
 
-// parsePKCS8 reads a private key.
+// parsePKCS8 is like x509.ParsePKCS8PrivateKey, but parses RSA keys itself, so that their size is checked before the
+// expensive validation.
 func parsePKCS8(data []byte) (any, error) {
 	var info struct {
 		Version   int

@@ -18,19 +18,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 )
 
-// scheme describes a key algorithm.
+// scheme describes a Web Crypto algorithm that uses keys, such as HMAC or AES-GCM.
 type scheme struct {
 	name   string
 	usages map[string][]string // allowed usages by key type: public, private or secret
-	hashed bool                // keys are bound to a hash
-	curved bool                // keys are bound to a curve
-	sized  bool                // keys have a length, in bits
+	hashed bool                // creating a key requires the "hash" parameter
+	curved bool                // creating a key requires the "namedCurve" parameter
+	sized  bool                // key.algorithm has a "length" property
 	kty    string              // the key type ("kty") in a JSON Web Key
 	alg    string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
 	sign   func(s signing, data []byte) ([]byte, error)
 	verify func(s signing, signature, data []byte) (bool, error)
 	slow   bool   // signing and decrypting are slow, so they run on another goroutine
-	with   string // follows "not encrypted with this key" in decrypt's error message, such as " and iv"
+	with   string // the inputs besides the key that a decryption error names, such as " and iv"
 }
 
 func (s *scheme) aes() bool { return strings.HasPrefix(s.name, "AES-") }

@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// A derivation cannot be interrupted, so its parameters are bounded.
+// Limits on the parameters of scrypt. They are needed because a running key derivation cannot be interrupted.
 const (
 	maxScryptCost   = 1 << 20 // N·r·p; allows every setting that OWASP recommends
 	maxScryptBlocks = 1 << 10 // r·p

@@ -85,8 +85,8 @@ func holdsIntegers(t reflect.Type) bool {
 	return kind >= reflect.Int8 && kind <= reflect.Uint64
 }
 
-// job is an operation whose arguments have been parsed. Its do field performs the operation and must not use the VM.
-// The result is a []byte, a bool, a *key, a *keyPair or a *jwk.
+// job is a crypto.subtle call whose arguments have been parsed. The function in do computes the result: a []byte, a
+// bool, a *key, a *keyPair or a *jwk. It may run on another goroutine, so it must not use the VM.
 type job struct {
 	slow bool // run on another goroutine
 	size int  // bytes of input

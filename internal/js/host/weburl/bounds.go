@@ -17,7 +17,7 @@ const (
 	maxSegments  = 2000    // path segments
 )
 
-// parser is the library's parser, with ^ added to the path percent-encode set, as in the current standard.
+// parser returns a whatwg-url parser that also percent-encodes ^ in paths, as the current URL standard requires.
 var parser = sync.OnceValue(func() url.Parser {
 	return url.NewParser(url.WithPathPercentEncodeSet(url.PathPercentEncodeSet.Set('^')))
 })
@@ -44,7 +44,7 @@ var special = map[string]bool{"http": true, "https": true, "ws": true, "wss": tr
 // dropped removes tabs and newlines, which the parser ignores anywhere in a URL.
 var dropped = strings.NewReplacer("\t", "", "\n", "", "\r", "")
 
-// bounded returns an error if a URL exceeds the limits.
+// bounded returns an error if the URL in text exceeds maxURL, maxAuthority or maxSegments.
 func bounded(text string) error {
 	if len(text) > maxURL {
 		return fmt.Errorf("it is longer than %d bytes", maxURL)

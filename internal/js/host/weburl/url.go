@@ -83,7 +83,7 @@ func (c *classes) urlClass() *goja.Object {
 	return c.url
 }
 
-// parse reads the arguments url and base.
+// parse parses the arguments (url, base) of the URL constructor, URL.parse or URL.canParse. base is optional.
 func (c *classes) parse(what string, args []goja.Value) (*url.Url, error) {
 	if len(args) == 0 {
 		c.vm.ThrowType("%s: expected a URL as first argument", what)

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// The URIs of namespaces.
+// The namespace URIs of HTML, SVG and MathML elements.
 const (
 	htmlNS   = "http://www.w3.org/1999/xhtml"
 	svgNS    = "http://www.w3.org/2000/svg"

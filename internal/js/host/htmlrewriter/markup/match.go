@@ -7,8 +7,9 @@ import (
 	"golang.org/x/net/html"
 )
 
-// matches is the selector matching state of an open element. Its bit sets have one bit per selector [step]. The steps
-// of all rules are numbered consecutively.
+// matches is the selector matching state of an open element. Selectors are matched one [step] at a time: "ul > li.a"
+// has the steps "ul" and "li.a". The bit sets own and within have one bit per step, numbered consecutively across the
+// selectors of all rules.
 type matches struct {
 	own      *big.Int // steps that the element matches
 	within   *big.Int // steps that the element or one of its ancestors matches
@@ -71,7 +72,8 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 	return m
 }
 
-// describe copies the attributes of u to r.subject. If an attribute is repeated, only the first occurrence is copied.
+// describe copies the attributes of u to r.subject, the node that selectors are tested against. If an attribute is
+// repeated, only the first occurrence is copied.
 func (r *Rewriter) describe(u *Unit) {
 	const few = 16
 	node, attributes := &r.subject.node, u.Attributes()
@@ -90,7 +92,7 @@ func (r *Rewriter) describe(u *Unit) {
 	}
 }
 
-// with returns the sorted list with i added, without modifying list.
+// with returns list, which is sorted, with i inserted unless it is already present. The original slice is not modified.
 func with(list []int, i int) []int {
 	at, found := slices.BinarySearch(list, i)
 	if found {

@@ -24,7 +24,7 @@ type Rule struct {
 	Kinds    Kind
 }
 
-// Rewriter rewrites one document, in an encoding that is compatible with ASCII.
+// Rewriter rewrites one HTML document. The document's encoding must be compatible with ASCII.
 type Rewriter struct {
 	rules   []Rule
 	decode  func(string) string
@@ -34,7 +34,7 @@ type Rewriter struct {
 
 	in      scanner
 	token   token // a tag to process again after popping an element that the tag implicitly closes
-	textEnd bool  // the next unit is the empty one that ends a text node; see Unit.Last
+	textEnd bool  // whether step must next return the empty Unit that marks the end of a text node
 	current *Unit
 	hungry  bool
 	ended   bool
@@ -45,7 +45,7 @@ type Rewriter struct {
 	out    []byte
 }
 
-// frame is an open element.
+// frame is an entry of Rewriter.stack: an element that has started but not yet ended.
 type frame struct {
 	matches
 	name, namespace, inside string // inside is the namespace of the element's children
@@ -89,15 +89,16 @@ func (r *Rewriter) Write(p []byte) {
 // Close marks the end of the input. It may be called only when [Rewriter.Hungry] reports true.
 func (r *Rewriter) Close() { r.in.eof, r.hungry = true, false }
 
-// Take returns the output since the last call.
+// Take returns the output produced since the previous call of Take.
 func (r *Rewriter) Take() []byte {
 	out := r.out
 	r.out = nil
 	return out
 }
 
-// Next writes the previous unit to the output and returns the next unit. It returns nil if more input is needed, if the
-// document is complete, or if the caller must first collect the output with Take.
+// Next returns the next [Unit] that a rule selects, after writing the previously returned Unit to the output with the
+// caller's changes. It returns nil if more input is needed, if the document is complete, or if the caller must first
+// collect the output with Take.
 func (r *Rewriter) Next() (*Unit, error) {
 	if r.current != nil {
 		r.commit(r.current)
@@ -199,7 +200,8 @@ func (r *Rewriter) endTag(t token) *Unit {
 	return r.pop(t.raw)
 }
 
-// pop closes the innermost element. raw is its end tag, or nil if the end tag is implied.
+// pop closes the innermost open element. raw is its end tag, or nil if the end tag is implied. If a rule selected the
+// element, pop returns a Unit for the end tag; otherwise it copies raw to the output and returns nil.
 func (r *Rewriter) pop(raw []byte) *Unit {
 	name, start := r.top().name, r.top().start
 	*r.top() = frame{}
@@ -220,7 +222,7 @@ func (r *Rewriter) pop(raw []byte) *Unit {
 	}
 }
 
-// commit writes a unit with its changes.
+// commit writes u to the output, including the caller's modifications and inserted content.
 func (r *Rewriter) commit(u *Unit) {
 	r.insert(u.before...)
 	r.emit(u.markup())

@@ -21,8 +21,8 @@ type scanner struct {
 	pos     int // offset of the next token in buf
 	eof     bool
 	limit   int64  // maximum size of a token, in bytes
-	rawTag  string // the element whose raw text comes next, such as script
-	rescans int    // rescan budget used so far; see freeRescans
+	rawTag  string // the name of the element just opened, if its content is raw text, as in <script>
+	rescans int    // bytes scanned again, minus rescansPerByte for each input byte; limited by freeRescans
 
 	z   *html.Tokenizer // nil if a new tokenizer must be started at pos
 	src window
@@ -35,8 +35,9 @@ const (
 	rescansPerByte = 4
 )
 
-// window is the reader that feeds one tokenizer. It yields the prefix field and then the rest field, and sets drained
-// if the tokenizer asks for more.
+// window is the reader that feeds one html.Tokenizer. It yields prefix, a start tag that [scanner.restart] may supply,
+// and then rest, the buffered input. It sets drained if the tokenizer reads past the end, which means that the current
+// token may be incomplete.
 type window struct {
 	prefix, rest []byte
 	drained      bool
@@ -57,7 +58,7 @@ func (w *window) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// write adds input, which invalidates earlier tokens.
+// write appends p to the input. It reuses s.buf, so the raw bytes of previously returned tokens become invalid.
 func (s *scanner) write(p []byte) {
 	if s.pos > 0 {
 		s.buf = s.buf[:copy(s.buf, s.buf[s.pos:])]

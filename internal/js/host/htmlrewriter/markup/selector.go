@@ -26,14 +26,15 @@ type Selector struct {
 	ofType bool // whether the selector uses :first-of-type or :nth-of-type
 }
 
-// step is a compound selector, such as a.b:first-child.
+// step is a part of a selector between combinators, which CSS calls a compound selector. For example, "ul > li.a" has
+// the steps "ul" and "li.a".
 type step struct {
 	combinator byte // relation to the previous step: ' ' (descendant), '>' (child), or 0 in the first step
 	last       bool
 	test       test
 }
 
-// subject is an element that is being matched.
+// subject is the element that selectors are being tested against.
 type subject struct {
 	node               html.Node
 	child, childOfType int // 1-based position among all siblings, and among siblings of the same type
@@ -174,7 +175,8 @@ func find(text, chars string) int {
 	return i
 }
 
-// span returns the length of the escape, string or bracketed part that text starts with, or 1.
+// span returns the length in bytes of the CSS escape, quoted string or bracketed expression at the start of text. It
+// returns 1 if text starts with anything else.
 func span(text string) int {
 	switch c := text[0]; c {
 	case '\\':

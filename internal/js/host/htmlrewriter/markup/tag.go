@@ -19,7 +19,8 @@ type Attribute struct {
 	changed         bool
 }
 
-// lower converts only ASCII letters, and keeps bytes that are not UTF-8.
+// lower converts the ASCII letters in s to lower case. Unlike strings.ToLower, it preserves all other bytes, including
+// invalid UTF-8.
 func lower(s string) string {
 	if !strings.ContainsFunc(s, func(r rune) bool { return 'A' <= r && r <= 'Z' }) {
 		return s
@@ -110,7 +111,8 @@ func (u *Unit) RemoveAttribute(name string) {
 	name = lower(name)
 	for i, a := range u.Attributes() {
 		if a.Name == name && i+1 < len(u.attributes) {
-			u.attributes[i+1].changed = true // startTag may have to separate this attribute from its new predecessor
+			// The next attribute gets a new predecessor. Mark it, so that Unit.startTag separates the two if necessary.
+			u.attributes[i+1].changed = true
 		}
 	}
 	if u.index(name) >= 0 {
@@ -139,7 +141,7 @@ func (u *Unit) startTag() []byte {
 		switch {
 		case previous.rest == "" && a.key[0] == '=' && a.changed:
 			b = append(b, `=""`...)
-		case previous.rest != "" && previous.Value == "" && !quoted(previous): // as in <a b=>
+		case previous.rest != "" && previous.Value == "" && !quoted(previous): // unquoted empty value, as in <a b=>
 			b = append(b, `""`...)
 		}
 		if a.changed && (a.lead == "" || a.lead[0] == '/') {

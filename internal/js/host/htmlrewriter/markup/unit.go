@@ -9,7 +9,7 @@ import (
 	"golang.org/x/net/html"
 )
 
-// Kind is the kind of a [Unit]. Kinds are bits, so that a [Rule] can name several.
+// Kind is the kind of a [Unit]. Kinds are bit flags, so a [Rule] can select several kinds.
 type Kind uint8
 
 // The kinds of units.
@@ -26,7 +26,8 @@ const (
 // insert an empty Content and fill in the field later.
 type Content struct{ HTML string }
 
-// Unit is a part of the document that a rule selects. It can be changed until the next call of [Rewriter.Next].
+// Unit is a part of the document that a [Rule] selects, such as a tag, a text or a comment. The caller may modify it
+// until the next call of [Rewriter.Next].
 type Unit struct {
 	Kind Kind
 	// Rules are the indexes of the rules that select the unit, in ascending order. The caller must not change them.
@@ -37,7 +38,7 @@ type Unit struct {
 	Namespace string
 	// SelfClosing reports that a start tag ends in "/>". Void reports that the element has no content and no end tag.
 	SelfClosing, Void bool
-	// Last marks the empty unit that follows each text node.
+	// Last is true for the extra, empty Text unit that signals the end of a text node.
 	Last bool
 	// Removed reports that the unit was removed or replaced.
 	Removed bool
@@ -132,7 +133,8 @@ func (u *Unit) DoctypeField(key string) (value string, ok bool) {
 	return "", false
 }
 
-// markup returns the unit's own tag or text with its changes.
+// markup returns the HTML of u itself, as modified by the caller, without any content inserted around it. It returns
+// nil if u was removed.
 func (u *Unit) markup() []byte {
 	switch {
 	case u.Removed:
