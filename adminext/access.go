@@ -34,7 +34,7 @@ type visit struct {
 
 type visitKey struct{}
 
-// visiting marks a request as received by a [Site].
+// visiting returns a copy of r whose context holds v, which marks the request as received by a [Site].
 func visiting(r *http.Request, v visit) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), visitKey{}, v))
 }
@@ -45,9 +45,10 @@ func visitOf(r *http.Request) (v visit, site bool) {
 	return v, site
 }
 
-// identify sets c.rights to the caller's permissions. A caller with a stored token gets the role of that token. An
-// expired or unknown bearer token is rejected, unless it was meant for an earlier handler. Any other caller gets full
-// access, because either it has already been authenticated or no authentication is required.
+// identify sets c.rights to the caller's permissions. A caller whose bearer token matches a token resource gets that
+// token's role and namespaces. An expired token is rejected. So is an unknown one, unless it was meant for an
+// authentication handler that runs before the [Site]. Any other caller gets full access, because either it has already
+// been authenticated or no authentication is required.
 func (c *call) identify() error {
 	c.rights = rights{Author: author(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
 	v, _ := visitOf(c.r)
@@ -72,7 +73,7 @@ func (c *call) identify() error {
 	case err != nil:
 		return err
 	case token == nil && v.foreign && (user(c.r) != "" || !resource.IsKeyText(v.bearer)):
-		return nil // the token was meant for an earlier handler
+		return nil // the token was meant for an authentication handler that ran before the Site
 	case token == nil:
 		return resource.Errorf(resource.Unauthorized, "unknown or deleted bearer token")
 	case token.ExpiresAt.Passed(clock.Now()):
@@ -125,8 +126,9 @@ func (c *call) origin() state.Origin {
 	return o
 }
 
-// author identifies a caller without a stored token: a static token, the user set by an authentication handler, or
-// the subject of a client certificate. It returns "" for unauthenticated requests.
+// author returns the name that the history records for a caller without a token resource. In order of preference, that
+// is "token" for a static token, the user ID set by an authentication handler, or the subject of the client
+// certificate. It returns "" for unauthenticated requests.
 func author(r *http.Request) string {
 	if v, _ := visitOf(r); v.token {
 		return configured

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// admit returns an error unless the caller has the permission that e requires. For a dry run, the lower permission
-// e.dryRun is enough; admit sets c.review if the caller relies on that.
+// admit returns an error unless the caller has the permission e.need. For a dry run, the lower permission e.dryRun is
+// enough. If the caller is admitted only because of e.dryRun, admit sets c.review.
 func (c *call) admit(e endpoint) error {
 	err := c.rights.meet(e.need)
 	if err == nil || e.dryRun == 0 {
@@ -57,9 +57,9 @@ func (c *call) authorizeChange(asked *change.Change) error {
 // the change, so that the change cannot overwrite a concurrent update.
 func (c *call) keep(asked *change.Change) bool {
 	obj := resource.Clone(asked.Object)
-	// Leave the private key out of the comparison. A valid key matches its certificate, so comparing the certificates
-	// is enough. In a dry run by a read token the key is not validated, because that caller must not learn whether it
-	// is valid.
+	// Redact a domain's private key, so that the comparison below ignores it. Validate checks that the key matches the
+	// certificate, so comparing the certificates is enough. In a dry run by a read-only token (c.review), skip that
+	// validation, because the caller must not learn whether the key is valid.
 	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.review || d.Validate() == nil) {
 		d.PrivateKey = resource.Redacted
 	}

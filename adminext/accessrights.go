@@ -42,8 +42,8 @@ func needOf(kind string, change bool) need {
 	return writes
 }
 
-// needing returns a copy of m for one resource kind. If the kind requires a higher permission than an endpoint does,
-// the endpoint's requirement is raised to match.
+// needing returns a copy of m in which each endpoint requires at least the permission that needOf returns for kind. For
+// example, all endpoints for the kind "token" require the admin role.
 func (m methods) needing(kind string) methods {
 	all := methods{}
 	for method, e := range m {

@@ -36,7 +36,7 @@ func (a *Admin) Provision(ctx caddy.Context) error {
 }
 
 // Routes implements [caddy.AdminRouter]. It registers everything under /dgate/, so that unknown paths get this API's
-// 404 response. It also registers /dgate, which would otherwise be redirected.
+// 404 response. It also registers /dgate without the slash, which Caddy's mux would otherwise redirect to /dgate/.
 func (a *Admin) Routes() []caddy.AdminRoute {
 	serve := caddy.AdminHandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		// Caddy exposes its admin http.Server only in the context of a request.
@@ -56,9 +56,9 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 var ErrNoStore = refuse(http.StatusServiceUnavailable, resource.Internal,
 	"no dgate app is configured; put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}")
 
-// appLookup returns a function that finds the dgate app of the running config. The function prefers Caddy's active
-// context to own, the context that this module was provisioned with: after a failed reload, own belongs to a config
-// that never ran. The app must therefore be looked up for each request.
+// appLookup returns a function that finds the dgate app of the running config. Call the function for each request. It
+// prefers [caddy.ActiveContext] to the module's provisioning context (own), because after a failed reload the
+// provisioning context belongs to a config that never ran.
 func appLookup(own caddy.Context) func() (App, error) {
 	return func() (App, error) {
 		switch active := caddy.ActiveContext(); {

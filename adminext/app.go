@@ -22,14 +22,15 @@ type App interface {
 	State(ctx context.Context) (*state.DB, error)
 	// Index returns the last applied index, or 0 if the store is not open. It does not open the store.
 	Index() uint64
-	// Writer makes changes. It is called after State.
+	// Writer returns the writer that validates and commits resource changes. It is called after State.
 	Writer() *change.Writer
 	// Barrier returns once this node has applied everything committed before the call.
 	Barrier(ctx context.Context) error
 	// Ready returns nil if requests can be served. If the error has the code no_leader, /readyz reports the status "no
 	// leader" instead of "not ready".
 	Ready(ctx context.Context) error
-	// Status describes this node and its local view of the cluster, without members. It may be called before State.
+	// Status describes this node and its local view of the cluster, leaving Status.Members unset. It may be called
+	// before State has opened the store.
 	Status(ctx context.Context) (Status, error)
 	// Operations returns the cluster operations. It is called after State.
 	Operations() Cluster
@@ -44,7 +45,8 @@ type App interface {
 	TokenUsage(consumer *resource.Consumer, reset bool) []ModelUsage
 	// Explain describes how a request would be routed. It is called after State.
 	Explain(ctx context.Context, request explain.Request) (*explain.Answer, error)
-	// Audit lists the routes of the selected namespaces with their guards. It is called after State.
+	// Audit lists routes with their access control policies, in the namespaces for which selected returns true. It is
+	// called after State.
 	Audit(selected func(namespace string) bool) *audit.Report
 	// Schedules lists the modules with a schedule. It is called after State.
 	Schedules() ([]Schedule, error)
@@ -52,15 +54,17 @@ type App interface {
 	RunScheduled(ctx context.Context, module resource.Key) error
 	// TestModule runs a module against a request, without side effects. It is called after State.
 	TestModule(ctx context.Context, test ModuleTest) (*ModuleTestResult, error)
-	// Candidate returns the cluster-wide report of the newest candidate, or nil. It is called after State.
+	// Candidate returns the cluster-wide report of the newest rehearsal or canary, or nil if there is none. It is
+	// called after State.
 	Candidate() *candidate.Report
 	// Tail returns the hub that streams events from all nodes.
 	Tail() *tail.Hub
 	// Snapshot writes a snapshot of the store now.
 	Snapshot(ctx context.Context) error
-	// DefaultNamespace returns the namespace for requests that name none, or "" if those are rejected.
+	// DefaultNamespace returns the namespace to use when a request does not specify one. It returns "" if requests must
+	// specify a namespace.
 	DefaultNamespace() string
-	// Metrics returns DGate's metrics, without the rest of the process's.
+	// Metrics returns a gatherer for DGate's own metrics, excluding those of Caddy and the Go runtime.
 	Metrics() prometheus.Gatherer
 	// Version returns the program's version.
 	Version() string

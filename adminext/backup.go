@@ -95,7 +95,7 @@ func clusterRestore(c *call) (*reply, error) {
 		go func() {
 			defer close(forwarded)
 			tee := &stickyErrorReader{r: io.TeeReader(body, w)}
-			warnings, _ = c.restoreWarnings(tee) // the store reports a damaged backup
+			warnings, _ = c.restoreWarnings(tee) // ignore the error: Restore also detects a damaged backup
 			_, err := io.Copy(io.Discard, tee)
 			w.CloseWithError(err)
 		}()
@@ -172,6 +172,6 @@ func (c *call) readBackup(read func(io.Reader) error) error {
 	deadline := http.NewResponseController(c.w)
 	body := http.MaxBytesReader(c.w, c.r.Body, maxBackup)
 	err := read(&deadlineReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
-	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour)) // see readUpTo for the reason
+	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour)) // an expired deadline could cancel the request; see readUpTo
 	return err
 }

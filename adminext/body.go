@@ -24,7 +24,8 @@ func readBody(w http.ResponseWriter, r *http.Request, kind *resource.Kind) ([]by
 	return readUpTo(kind.MaxBody, sourceLimits[kind.Name], w, r)
 }
 
-// readUpTo reads a body of at most limit bytes. The hint is appended to the error for a larger one.
+// readUpTo reads a request body of at most limit bytes. If the body is larger, it returns an error whose message ends
+// with hint.
 func readUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	tooLarge := resource.Errorf(resource.TooLarge, "the body is larger than %d bytes%s", limit, hint)
 	if r.ContentLength > limit {

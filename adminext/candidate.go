@@ -13,7 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// candidateReporter is an [App] that can report on each of several candidates.
+// candidateReporter is an [App] that can report on any candidate (a rehearsal or canary) by ID. [App.Candidate] covers
+// only the newest one.
 type candidateReporter interface {
 	// CandidateReport returns nil if the node does not have the candidate yet.
 	CandidateReport(id string) *candidate.Report
@@ -91,8 +92,8 @@ func (c *call) selectCandidate(preferRunning bool) (*candidate.Record, error) {
 	return nil, resource.Errorf(resource.Conflict, "there are candidates in %s: select one by its namespace (-n), or by * for that of all namespaces", strings.Join(scopes, ", "))
 }
 
-// selectCurrent is like selectCandidate, but first catches up with the leader. Writes use it so that they do not miss a
-// candidate that another node has just stored.
+// selectCurrent is like selectCandidate, but first waits for this node to catch up with the leader. Endpoints that
+// modify a candidate use it, so that they find a candidate that was just created through another node.
 func (c *call) selectCurrent(preferRunning bool) (*candidate.Record, error) {
 	if err := c.app.Barrier(c.r.Context()); err != nil {
 		return nil, err
@@ -109,7 +110,8 @@ func listCandidates(c *call) (*reply, error) {
 	return okReply(reports, err)
 }
 
-// candidateReport responds with a candidate's report. A deleted canary can still be found in the history by its ID.
+// candidateReport responds with the report of a rehearsal or canary. If the "id" query parameter names a canary that is
+// no longer stored, the report is built from the history entry that recorded the canary's end.
 func candidateReport(c *call) (*reply, error) {
 	rec, err := c.selectCandidate(true)
 	if err == nil {
@@ -133,7 +135,8 @@ func candidateReport(c *call) (*reply, error) {
 	return okReply(report, nil)
 }
 
-// tryCandidate starts a candidate. The body is the same as for apply.
+// tryCandidate starts a rehearsal or canary of the changes in the request body. The body has the same format as for
+// POST /dgate/api/v1/apply.
 func tryCandidate(c *call) (*reply, error) {
 	record, err := readTrial(c.r.URL.RawQuery)
 	if err != nil {

@@ -103,7 +103,7 @@ func readPercentage(query url.Values, name string, value *float64) (err error) {
 	return nil
 }
 
-// percentage reads 5% or 5 as 0.05.
+// percentage parses a number from 0 to 100 as a fraction. Both "5%" and "5" yield 0.05.
 func percentage(text string) (float64, error) {
 	n, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
 	if err == nil && !(n >= 0 && n <= 100) {

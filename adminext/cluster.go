@@ -36,7 +36,7 @@ type Cluster interface {
 	Token(ctx context.Context) (string, error)
 }
 
-// maxRequest bounds the bodies of requests about the cluster.
+// maxRequest is the maximum size, in bytes, of small JSON request bodies such as those of cluster operations.
 const maxRequest = 64 << 10
 
 // readRequest decodes the JSON request body into dst. If the body is empty, dst is not modified.
@@ -185,13 +185,14 @@ func (c *call) done(err error, warnings ...string) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	status.Members, _ = c.members() // the operation succeeded even if members do not respond
+	status.Members, _ = c.members() // ignore the error, because the operation itself has succeeded
 	status.FaultTolerance = tolerance(status.Members)
 	status.Next = nextSteps(status)
 	return dataReply(http.StatusOK, status, warnings), nil
 }
 
-// withConflictStatus maps conflicts in cluster operations to 409. Resource conflicts are 400, as in the original DGate.
+// withConflictStatus gives a Conflict or InUse error the HTTP status 409, unless err already has an explicit status. By
+// default these codes map to 400, which the resource endpoints need for compatibility with the original DGate.
 func withConflictStatus(err error) error {
 	if _, own := errors.AsType[*statusError](err); own {
 		return err

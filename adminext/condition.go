@@ -22,7 +22,8 @@ type tags struct {
 	strong bool
 }
 
-// has reports whether a version matches. Version 0 means that the resource does not exist.
+// has reports whether a resource version matches one of the tags. Version 0 stands for a missing resource and never
+// matches, not even "*".
 func (t tags) has(version uint64) bool {
 	return version != 0 && (t.any || slices.Contains(t.versions, version))
 }

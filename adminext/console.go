@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/console"
 )
 
-// front serves the console to browsers and the banner to other clients.
+// front handles GET /dgate/. It serves the web console to browsers, and a plain-text banner to other clients.
 func front(c *call) (*reply, error) {
 	if !console.Wanted(c.r) {
 		c.w.Header().Add("Vary", "Accept")
@@ -16,7 +16,7 @@ func front(c *call) (*reply, error) {
 		}
 		return banner(c)
 	}
-	if !strings.HasSuffix(c.r.URL.Path, "/") { // asset URLs are relative to the page
+	if !strings.HasSuffix(c.r.URL.Path, "/") { // redirect to /dgate/, so that the page's relative asset URLs resolve
 		rep := emptyReply(http.StatusPermanentRedirect)
 		rep.header.Set("Location", prefix+"/")
 		return rep, nil
@@ -31,7 +31,8 @@ func consoleFile(name string) methods {
 	}}}
 }
 
-// forConsole reports whether a request is for the console page, which prompts for a token and contains no stored data.
+// forConsole reports whether r requests the web console's HTML page. The page can be served without authentication,
+// because it contains no stored data and prompts for a token itself.
 func forConsole(r *http.Request) bool {
 	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.EscapedPath() == "/"+prefix+"/" && console.Wanted(r)
 }

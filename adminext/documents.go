@@ -94,7 +94,7 @@ func putDocumentV1(c *call) (*reply, error) {
 	return c.storeV1(obj, warnings)
 }
 
-// putDataV1 stores the body as the data of the document in the path.
+// putDataV1 stores the request body as the data of the document whose ID is in the URL path.
 func putDataV1(c *call) (*reply, error) {
 	key, err := c.queried(c.key[0])
 	if err != nil {
@@ -183,7 +183,7 @@ func (c *call) discardV1(key resource.Key) (*reply, error) {
 	return emptyReply(quirkOf(c.kind.Name).deleted), nil
 }
 
-// queried returns the key of a document in the collection named by the query.
+// queried returns the key of the document with the given ID, using the "namespace" and "collection" query parameters.
 func (c *call) queried(id string) (resource.Key, error) {
 	query := c.r.URL.Query()
 	namespace, err := c.namespace(query.Get("namespace"))
@@ -205,7 +205,8 @@ func (c *call) collection(of resource.Key) (*resource.Collection, error) {
 	return collection, err
 }
 
-// readable rejects documents of private collections, as the original DGate did.
+// readable returns an error if the collection that key belongs to is missing or private. As in the original DGate, the
+// v1 endpoints do not serve documents from private collections.
 func (c *call) readable(key resource.Key) error {
 	collection, err := c.collection(key)
 	if err == nil && collection.Visibility == resource.Private {

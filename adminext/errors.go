@@ -51,8 +51,8 @@ type errorBody struct {
 	Fields []*resource.FieldError `json:"fields,omitempty"`
 }
 
-// errorReply is the only place where an error becomes an HTTP status. If internal is true, the response hides the
-// cause and the caller must log it.
+// errorReply converts err to a JSON error response. It is the only place where errors are mapped to HTTP statuses. If
+// internal is true, the response hides the error's message, so the caller must log err.
 func errorReply(err error) (rep *reply, internal bool) {
 	if errors.Is(err, state.ErrClosed) && resource.CodeOf(err) == resource.Internal {
 		err = resource.Errorf(resource.OutcomeUnknown, "the node is shutting down; ask another node whether a change has been applied")

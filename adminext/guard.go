@@ -19,9 +19,9 @@ func demandsCertificates(server *caddyhttp.Server) bool {
 	})
 }
 
-// guarded reports whether a known authenticator precedes the handler being provisioned. Known authenticators are
-// Caddy's authentication handler and a reverse proxy with handle_response, as in forward_auth. Matchers, other handlers
-// and the order within a route are ignored.
+// guarded reports whether an authentication handler precedes the dgate_admin handler that is being provisioned. It
+// recognizes only Caddy's authentication handler and a reverse proxy with handle_response, as in forward_auth. The
+// check is approximate: it ignores matchers and the order of handlers within a route.
 func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
 	lists := []caddyhttp.RouteList{server.Routes}
 	for _, parent := range ctx.Modules() {

@@ -29,7 +29,8 @@ type Handler struct {
 	cross  *http.CrossOriginProtection
 }
 
-// New returns the admin API for the app that lookup returns for each request. log is used when there is no app.
+// New returns the admin API handler. The handler calls lookup on each request to get the current app. It uses the app's
+// logger, or log if no app is available.
 func New(lookup func() (App, error), log *zap.Logger) *Handler {
 	return &Handler{lookup: lookup, log: log, cross: http.NewCrossOriginProtection()}
 }
@@ -42,8 +43,8 @@ type call struct {
 	r     *http.Request
 	log   *zap.Logger
 	index uint64 // the response reflects at least this log index
-	// written is the log index of the request's own change, or 0. X-DGate-Index prefers it to the index field, which
-	// may also cover later changes by other clients.
+	// written is the log index of the change that this request committed, or 0. If set, it is used for X-DGate-Index
+	// instead of the index field above, which may also cover later changes by other clients.
 	written uint64
 
 	rights rights // the caller's permissions
@@ -62,7 +63,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		var internal bool
 		rep, internal = errorReply(err)
 		if r.Context().Err() != nil {
-			internal = false // caused by the client disconnecting
+			internal = false // do not log an error that was caused by the client disconnecting
 		}
 		if internal {
 			c.logInternal(err)
@@ -71,9 +72,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	rep.write(w, c.shownIndex())
 }
 
-// shownIndex returns the value of the X-DGate-Index header. This is normally the history index, which differs from the
-// Raft log index after a restore. Nodes of earlier releases can only wait for a log index, so the log index is used
-// until all nodes are upgraded.
+// shownIndex returns the value of the X-DGate-Index header, which clients pass back as ?index= to read their own
+// writes. The value normally uses the numbering of resource versions and the history, which differs from the Raft log
+// index after a restore. Nodes of earlier releases can only wait for a log index, so the log index is returned until
+// all nodes are upgraded.
 func (c *call) shownIndex() uint64 {
 	index := cmp.Or(c.written, c.index)
 	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedLevel() < state.LevelRollouts {
@@ -119,7 +121,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	}
 	c.log = c.app.Logger()
 	if err := c.identify(); err != nil {
-		return nil, err // omit the index, which would leak information about the store
+		return nil, err // leave c.index at 0, so that X-DGate-Index reveals nothing to an unauthenticated caller
 	}
 	c.index = c.app.Index()
 	if err := cmp.Or(notFound, c.admit(e)); err != nil {
@@ -152,7 +154,8 @@ func (h *Handler) indexOf(c *call) {
 	}
 }
 
-// open opens the store and waits for the consistency and index that the request asks for.
+// open opens the store and sets c.db. It then waits until this node's state is as recent as the "consistency" and
+// "index" query parameters require.
 func (c *call) open() error {
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWait)
 	defer cancel()
@@ -194,7 +197,7 @@ func (c *call) open() error {
 	return nil
 }
 
-// endpoint is one method of one path.
+// endpoint holds the handler and the access rules for one HTTP method on one path.
 type endpoint struct {
 	run func(*call) (*reply, error)
 	// need is the permission that the caller must have.
@@ -209,14 +212,15 @@ type endpoint struct {
 	everything string
 }
 
-// secretEndpoints returns the endpoints for an operation that exposes all secrets. Remote clients must use POST,
-// because permission to GET should not grant access to secrets. GET is allowed only from the node's own machine.
+// secretEndpoints returns the GET and POST endpoints for an operation that exposes all secrets. [call.trusted] accepts
+// GET only from the node's own machine. Remote clients must use POST, so that a client that an operator has restricted
+// to GET cannot read secrets.
 func secretEndpoints(run func(*call) (*reply, error), what string) methods {
 	e := endpoint{run: run, need: administrates, everything: what}
 	return methods{http.MethodGet: e, http.MethodPost: e}
 }
 
-// methods are the endpoints of one path.
+// methods holds the endpoints of one path, keyed by HTTP method.
 type methods map[string]endpoint
 
 // route finds the endpoint of the request.
@@ -239,7 +243,8 @@ func (c *call) route() (endpoint, error) {
 	return endpoint{}, &methodError{allow: found.allow()}
 }
 
-// methodsOf looks up a path among the node's endpoints, then the resource endpoints.
+// methodsOf returns the endpoints for a path, given as its segments after /dgate. If the path has a resource kind or
+// parameters, methodsOf stores them in c.kind and c.key.
 func (c *call) methodsOf(segments []string) (methods, error) {
 	for _, p := range nodePaths {
 		if has(segments, p.path...) {

@@ -58,8 +58,8 @@ func shown(t *state.Transaction) resource.Transaction {
 	return one
 }
 
-// listHistory lists transactions, newest first. The filter selects transactions, not changes: if one change matches,
-// the transaction's other changes are listed too, up to maxListed and as far as the caller may see them.
+// listHistory lists transactions, newest first. A transaction is listed if any of its changes matches the query's
+// filter. Its entry then includes all changes that the caller may see, matching or not, up to maxListed.
 func listHistory(c *call) (*reply, error) {
 	before, err := c.number("before", 0)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
-// Limits of an upload. dgate-cli takes larger files, because it converts them on the client.
+// Limits on a file uploaded for import. dgate-cli accepts larger files, because it converts them on the client.
 const (
 	maxUpload          = 4 << 20
 	maxUploadPasswords = 50
@@ -51,7 +51,8 @@ type importResult struct {
 }
 
 // importFile atomically creates the resources in an uploaded file. It never replaces existing resources, except for
-// namespaces. Only dgate-cli import can merge a file with existing routes while keeping their guards.
+// namespaces, because replacing a route could drop its access control policies. Only dgate-cli import can merge a file
+// with existing routes while keeping those policies.
 func importFile(c *call) (*reply, error) {
 	dryRun, err := c.flag("dryRun")
 	if err != nil {
@@ -85,7 +86,7 @@ func importFile(c *call) (*reply, error) {
 }
 
 func (c *call) readUpload() (file upload, warnings []string, err error) {
-	data, err := readUpTo(2*maxUpload, uploadHint, c.w, c.r) // base64 adds a third
+	data, err := readUpTo(2*maxUpload, uploadHint, c.w, c.r) // allow for base64, which makes the file a third larger
 	if err != nil {
 		return file, nil, err
 	}
@@ -149,7 +150,7 @@ func (u upload) convert() (found converted, err error) {
 	return found, nil
 }
 
-// openAPIDocument returns the content as JSON if it is meant as an OpenAPI document, and otherwise nil.
+// openAPIDocument returns content as JSON if it has a top-level "openapi" or "swagger" field, and nil otherwise.
 func openAPIDocument(content []byte) json.RawMessage {
 	var versions struct{ OpenAPI, Swagger json.RawMessage }
 	document, err := manifest.JSON(content)

@@ -7,7 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// clusteredApp is an [App] whose store can be open before it has the resources of its cluster.
+// clusteredApp is an [App] that may be joining a cluster. Its store can then be open, but not yet hold the cluster's
+// resources.
 type clusteredApp interface {
 	// AwaitResources returns nil once this node has the cluster's resources. It may fail without waiting.
 	AwaitResources(ctx context.Context) error
@@ -35,7 +36,7 @@ func (c *call) readsData(e endpoint) bool {
 	}
 	switch segments[0] {
 	case "api", "history", "candidate", "candidates":
-		dryRun, _ := c.flag("dryRun") // the endpoint reports an invalid value
+		dryRun, _ := c.flag("dryRun") // ignore an invalid value here; the endpoint's handler reports it
 		return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == reads || dryRun
 	}
 	return has(segments, "cluster", "backup")

@@ -19,7 +19,7 @@ type ModuleTest struct {
 	// Upstream is the mock response body for all outgoing requests, including those to the upstream. If it is empty,
 	// each request is echoed as JSON.
 	Upstream string
-	// SkipGuards omits the policies that require credentials or an allowed address.
+	// SkipGuards skips the policies that check the client's credentials or IP address.
 	SkipGuards bool
 }
 
@@ -66,8 +66,8 @@ type moduleTestRequest struct {
 	SkipGuards bool            `json:"skipGuards"`
 }
 
-// testModule runs a module that is not stored. It changes nothing, but executes code, so it requires permission to
-// store modules.
+// testModule runs the module in the request body against a test request, without storing it. Because this executes the
+// caller's code, it requires the same permission as storing a module.
 func testModule(c *call) (*reply, error) {
 	kind := resource.MustKind("module")
 	data, err := readUpTo(kind.MaxBody+maxExplained, sourceLimits[kind.Name], c.w, c.r)

@@ -11,7 +11,8 @@ import (
 // lagWarning is how many log entries a member may lag before the status reports it.
 const lagWarning = 1000
 
-// shownServices limits the service problems listed as next steps. The same limit applies to module problems.
+// shownServices is the maximum number of service problems that nextSteps lists. The same limit applies separately to
+// modules that fail to load.
 const shownServices = 10
 
 // nextSteps returns suggested actions for the operator, most important first.
@@ -89,7 +90,7 @@ func memberSteps(s Status) []string {
 				reachable++
 			}
 		}
-		if m.Role == "nonvoter" { // includes spares, which are promoted when a voter slot opens
+		if m.Role == "nonvoter" { // includes spare nodes, which are promoted when the cluster needs another voter
 			waiting++
 		}
 		if m.Version != "" {
@@ -108,15 +109,15 @@ func memberSteps(s Status) []string {
 		name := displayName(m)
 		switch {
 		case m.ClusterID != "", m.Apart != "":
-			continue // already reported
-		case !m.Self && !m.Reachable && s.Leader == "": // removal needs a leader
+			continue // splitBrainSteps or incompatibleSteps reports this member
+		case !m.Self && !m.Reachable && s.Leader == "": // do not suggest removing the member: that needs a leader
 			add("%s does not respond", name)
 			continue
 		case !m.Self && !m.Reachable:
 			add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
 			continue
-		case strings.HasPrefix(m.Problem, "spare: "): // nothing to do
-		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // already reported, with details
+		case strings.HasPrefix(m.Problem, "spare: "): // a spare node needs no action from the operator
+		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // nextSteps reports this node's faults in detail
 		case m.Problem != "":
 			add("%s: %s", name, m.Problem)
 		case m.Lag > lagWarning:
@@ -140,7 +141,7 @@ func memberSteps(s Status) []string {
 	return todo
 }
 
-// addressOf returns the address for a new node to join.
+// addressOf returns this node's cluster address, which a new node can use to join, or a placeholder if it has none.
 func addressOf(s Status) string {
 	for _, m := range s.Members {
 		if m.Self && m.Address != "" {

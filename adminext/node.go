@@ -17,7 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// nodePaths are the endpoints that are not about the resources of one kind.
+// nodePaths lists the endpoints that have a fixed path and are not specific to a resource kind. Each path is given as
+// its segments after /dgate.
 var nodePaths = []struct {
 	path    []string
 	methods methods
@@ -147,7 +148,8 @@ func readyz(c *call) (*reply, error) {
 	if err != nil {
 		rep = c.notReady(err)
 	} else if len(status.SelfCheck) > 0 {
-		// The node has faults, but no peer is healthier. Stay ready, because repairing a fault may require a write.
+		// The self-check found faults, but Ready succeeded, which means that no peer is healthier. Respond with 200,
+		// because repairing a fault may require a write through this node.
 		rep = jsonReply(http.StatusOK, health{Status: adminapi.Degraded, Error: adminapi.SelfCheckFailed(status.SelfCheck.Checks()), Version: c.app.Version()})
 	}
 	rep.header.Set("X-Raft-State", title(status.Role))
@@ -196,7 +198,8 @@ type changelogBody struct {
 	Latest string `json:"latest"`
 }
 
-// changelog responds with the number of changes so far, without an envelope.
+// changelog responds with the count and hash of all changes so far. Unlike most responses, the body is not wrapped in a
+// "data" field.
 func changelog(c *call) (*reply, error) {
 	log := c.db.Changelog()
 	c.index = log.Index

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 )
 
-// object is a part of an OpenAPI description.
+// object is a JSON object in an OpenAPI document.
 type object = map[string]any
 
 // operation describes an endpoint.
@@ -23,7 +23,7 @@ type operation struct {
 	responses   responses
 }
 
-// responses maps statuses to the content by media type, or to nil if there is no body.
+// responses maps each HTTP status to its OpenAPI "content" object, or to nil if the response has no body.
 type responses map[int]object
 
 // parameters holds the type and description of each query parameter and request header. Header names are capitalized.
@@ -84,8 +84,8 @@ func openAPI(c *call) (*reply, error) {
 	}
 	for name, e := range endpoints() {
 		method, path, _ := strings.Cut(name, " /"+prefix)
-		// endpoints calls the first segment after the kind {namespace}. If the path ends there, that segment really
-		// holds the last field of the key, such as the name (see keyV1), so rename it.
+		// The endpoints function labels the first path parameter {namespace}. In /api/v1/<kind>/{namespace}, however,
+		// the only parameter is really the last field of the key, such as the name (see keyV1), so rename it.
 		if list, ok := strings.CutSuffix(path, "/{namespace}"); ok {
 			fields := resource.MustKind(strings.TrimPrefix(list, "/api/v1/")).KeyFields()
 			path = list + "/{" + fields[len(fields)-1] + "}"
@@ -114,7 +114,7 @@ func openAPI(c *call) (*reply, error) {
 	}), nil
 }
 
-// describe returns the Operation Object.
+// describe returns the OpenAPI Operation Object for endpoint e.
 func (op operation) describe(method, path string, e endpoint) object {
 	params := []object{}
 	for segment := range strings.SplitSeq(path, "/") {

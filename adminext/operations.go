@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 )
 
-// describer builds OpenAPI operations from the Go types of the bodies.
+// describer builds OpenAPI operations from the Go types of request and response bodies.
 type describer struct{ *schemas.Set }
 
 func inJSON(schema object) object { return object{"application/json": object{"schema": schema}} }
@@ -34,10 +34,10 @@ func (d describer) list(item object) object {
 	return inJSON(d.Struct(listBody[any]{}, object{"data": schemas.Array(item)}))
 }
 
-// ok describes the result of [okReply].
+// ok returns the OpenAPI responses of an endpoint that passes a value of data's type to [okReply].
 func (d describer) ok(data any) responses { return responses{200: d.envelope(d.Output(data))} }
 
-// batch describes the body of a transaction.
+// batch returns the JSON Schema of a request body that lists several changes, as for POST /dgate/api/v1/apply.
 func (d describer) batch() object {
 	var each []object
 	for _, kind := range resource.All {
@@ -142,7 +142,7 @@ func (d describer) nodeOperations() map[string]operation {
 
 const original = ", as in the original DGate"
 
-// addKind describes the endpoints that a kind can have.
+// addKind adds the OpenAPI operations for a resource kind to all, keyed by method and path.
 func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	const read, write = " If-Match If-None-Match", " If-Match If-None-Match strict"
 	fields := kind.KeyFields()

@@ -8,14 +8,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Bounds of a listing. Documents are up to 1 MiB, so a page is bounded in bytes too.
+// Limits on one page of a document listing. A document can be 1 MiB, so the page's size in bytes is limited as well as
+// the number of documents.
 const (
 	defaultLimit = 100
 	maxLimit     = 1000
 	maxPageSize  = 64 << 20
 )
 
-// page is a part of a collection.
+// page holds the pagination parameters of a document listing, and the documents that they select.
 type page struct {
 	limit, offset int
 	after         string // ID to continue after, instead of an offset

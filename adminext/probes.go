@@ -66,7 +66,8 @@ func (p *Probes) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	return json.NewEncoder(w).Encode(health{Status: status})
 }
 
-// run returns the result of a probe without its details, which include addresses and errors.
+// run calls probe and returns only its HTTP status code and status text. It drops the rest of the response, which could
+// reveal addresses and error messages to unauthenticated clients.
 func (p *Probes) run(probe func(*call) (*reply, error), r *http.Request) (code int, status string) {
 	app, err := p.handler.lookup()
 	if err != nil {
@@ -104,8 +105,8 @@ func readyForTraffic(c *call) (*reply, error) {
 	return healthz(c)
 }
 
-// started is the startup probe. It fails while the node has not rejoined its cluster or has more faults than a peer,
-// which pauses a rolling restart.
+// started is the startup probe. It fails while the node has not rejoined its cluster, or while its self-check finds
+// more faults than a peer's. A failing probe pauses a rolling restart.
 func started(c *call) (*reply, error) {
 	if app, ok := c.app.(interface{ Started(context.Context) error }); ok && !caddy.Exiting() {
 		if err := app.Started(c.r.Context()); err != nil {

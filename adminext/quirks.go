@@ -9,9 +9,9 @@ import (
 type quirk struct {
 	// deleted is the status of a successful DELETE.
 	deleted int
-	// byPath allows a DELETE to name the resource in the path instead of the body. This is not safe for every kind,
-	// because Caddy redirects /service//x to /service/x. A client that left the namespace empty by mistake would then
-	// delete x from the default namespace.
+	// byPath enables DELETE /api/v1/<kind>/<name>, which names the resource in the path instead of the body. This is
+	// not safe for every kind. If a client mistakenly leaves the namespace empty in /service/<namespace>/x, Caddy
+	// redirects /service//x to /service/x, which would delete x from the default namespace.
 	byPath bool
 	// absent is the status of a DELETE of a missing resource.
 	absent int

@@ -94,7 +94,8 @@ func (c *call) raftDone(err error) (*reply, error) {
 	return rep, nil
 }
 
-// addServer succeeds only for existing members. New nodes join on their own.
+// addServer handles AddVoter and AddNonvoter. It does nothing for an existing member and fails for any other node,
+// because a new node must join through its own configuration.
 func addServer(c *call, request raftRequest) (*reply, error) {
 	members, err := c.members()
 	if err != nil {

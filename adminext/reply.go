@@ -23,7 +23,7 @@ func emptyReply(status int) *reply { return &reply{status: status, header: http.
 func jsonReply(status int, body any) *reply {
 	data, err := resource.PlainJSON(body)
 	if err != nil {
-		panic(err) // all bodies are made in this package; the panic becomes a 500
+		panic(err) // only a bug in this package can cause this; dispatch recovers and responds with 500
 	}
 	rep := emptyReply(status)
 	rep.body = data
@@ -58,12 +58,12 @@ func listReply[T any](status int, data []T, warnings []string) *reply {
 	return jsonReply(status, listBody[T]{len(data), data, status, warnings})
 }
 
-// dataReply wraps data into the envelope.
+// dataReply returns a JSON response of the form {"data": ..., "status_code": ..., "warnings": [...]}.
 func dataReply(status int, data any, warnings []string) *reply {
 	return jsonReply(status, objectBody{data, status, warnings})
 }
 
-// okReply responds with data and the status 200, unless err is not nil.
+// okReply returns err if it is not nil, and otherwise a 200 response with data.
 func okReply(data any, err error) (*reply, error) {
 	if err != nil {
 		return nil, err

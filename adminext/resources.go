@@ -64,8 +64,8 @@ func (c *call) read(key resource.Key) (record state.Record, err error) {
 	return record, err
 }
 
-// list returns the resources of c.kind in a namespace, which must exist. An empty namespace selects all namespaces that
-// the caller may see.
+// list returns the resources of c.kind in a namespace, or an error if the namespace does not exist. If namespace is "",
+// it lists the resources in all namespaces that the caller may see.
 func (c *call) list(namespace string) ([]json.RawMessage, error) {
 	if namespace != "" {
 		if err := c.rights.in(namespace); err != nil {
@@ -156,7 +156,7 @@ func (c *call) warnInHeader(warnings []string) {
 	}
 }
 
-// condition returns the condition for a write's precondition headers.
+// condition converts the request's If-Match or If-None-Match header to the store's condition for writing key.
 func (c *call) condition(key resource.Key) (state.Condition, error) {
 	pre, err := parsePreconditions(c.r.Header)
 	if err != nil {
@@ -171,7 +171,7 @@ func (c *call) condition(key resource.Key) (state.Condition, error) {
 	})
 }
 
-// decode reads the object in the body.
+// decode parses the request body as a resource of c.kind, rejecting unknown fields.
 func (c *call) decode() (resource.Object, error) {
 	body, err := readBody(c.w, c.r, c.kind)
 	if err != nil {
@@ -180,7 +180,7 @@ func (c *call) decode() (resource.Object, error) {
 	return resource.Decode(c.kind, body, resource.Strict)
 }
 
-// objectReply returns a response with one resource in the envelope.
+// objectReply returns a JSON response with obj in its "data" field.
 func objectReply(status int, obj resource.Object, warnings []string) (*reply, error) {
 	data, err := resource.Marshal(obj)
 	if err != nil {

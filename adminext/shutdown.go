@@ -14,15 +14,15 @@ import (
 const (
 	// exitGrace is how long an admin request, such as the download of a backup, may delay Caddy's exit.
 	exitGrace = 6 * time.Second
-	// tailGrace replaces exitGrace for tail streams, which never finish on their own.
+	// tailGrace is used instead of exitGrace for /dgate/tail streams, which never finish on their own.
 	tailGrace = 200 * time.Millisecond
 )
 
 // serveUntil serves a request, and limits how long the request may delay a shutdown. The closing context is canceled
 // when the server stops accepting connections.
 //
-// A reload does not interrupt requests, except for tail streams on a site. Their clients are told to reconnect, so that
-// the new configuration authenticates them.
+// A config reload does not interrupt requests, except for /dgate/tail streams served by a [Site] (site is true). Those
+// clients are told to reconnect, so that they are authenticated against the new configuration.
 func (h *Handler) serveUntil(closing context.Context, site bool, w http.ResponseWriter, r *http.Request) {
 	grace, due := exitGrace, caddy.Exiting
 	segments, _ := splitPath(r.URL)

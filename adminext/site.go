@@ -55,7 +55,8 @@ func (*Site) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_admin", New: func() caddy.Module { return new(Site) }}
 }
 
-// Provision implements [caddy.Provisioner]. Errors name an empty placeholder, but never include a token.
+// Provision implements [caddy.Provisioner]. If a placeholder in a token expands to nothing, the error names the
+// placeholder. Errors never include a token's value.
 func (s *Site) Provision(ctx caddy.Context) error {
 	repl := caddy.NewReplacer()
 	for _, token := range s.Tokens {
@@ -106,7 +107,8 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 // closed reports whether requests need a token.
 func (s *Site) closed() bool { return len(s.sums) > 0 || s.RequireToken }
 
-// admit rejects requests that must not reach the API. Stored tokens are checked later, by the handler.
+// admit returns the credentials in r, or an error if r must not reach the API. It verifies only the static tokens in
+// s.Tokens. Any other bearer token is verified later, by [call.identify].
 func (s *Site) admit(r *http.Request) (visit, error) {
 	// Caddy's matchers see the decoded, cleaned path. With dot segments, a request could be authenticated for a
 	// different path than the one served here.

@@ -28,8 +28,9 @@ func splitBrainSteps(s Status) []string {
 	return todo
 }
 
-// incompatibleSteps returns advice about members that are running but incompatible. They must not be treated as lost,
-// because removing them or recovering would destroy the cluster.
+// incompatibleSteps returns advice about members that are running but cannot communicate with this node, for example
+// because their cluster secret differs. The operator must not treat them as lost, because removing them or running
+// "cluster recover" would destroy the cluster.
 func incompatibleSteps(s Status) []string {
 	others := 0
 	var found []Member
@@ -64,7 +65,7 @@ func incompatibleSteps(s Status) []string {
 	return todo
 }
 
-// anyApart reports whether this node or any member is running but incompatible.
+// anyApart reports whether this node or any member is running but cut off from its peers; see [Status.Apart].
 func anyApart(s Status) bool {
 	return s.Apart != "" || slices.ContainsFunc(s.Members, func(m Member) bool { return m.Apart != "" })
 }
@@ -88,7 +89,8 @@ func sameNames(s Status) []string {
 	return todo
 }
 
-// moved lists the IDs of the other clusters that members now belong to.
+// moved returns the comma-separated IDs of any other clusters that members now belong to, as happens when one of them
+// runs "cluster recover". It returns "" if there are none.
 func moved(s Status) string { return ofMoved(s, ", ", func(m Member) string { return m.ClusterID }) }
 
 // movedTo lists the addresses of the members that now belong to another cluster.

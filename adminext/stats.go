@@ -22,7 +22,7 @@ type StatsReporter interface {
 	Stats() *traffic.Reporter
 }
 
-// The default lengths of lists.
+// Default values of the "limit" query parameter.
 const (
 	defaultRows     = 20
 	defaultFailures = 100
@@ -125,7 +125,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 	return q, nil
 }
 
-// parseMoment parses a time, or a duration before now.
+// parseMoment parses an RFC 3339 time, or a duration such as "15m" that is subtracted from now.
 func parseMoment(name, text string, now time.Time) (time.Time, error) {
 	if ago, err := duration.Parse(text); err == nil && ago >= 0 {
 		return now.Add(-ago), nil

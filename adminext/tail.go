@@ -48,7 +48,8 @@ func watch(c *call) (*reply, error) {
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(c.shownIndex(), 10))
 	flush, lines := http.NewResponseController(c.w).Flush, json.NewEncoder(c.w)
-	// The stream ends when the client disconnects or its token becomes invalid. Neither needs a further response.
+	// Ignore the error: the stream ends only when the request is canceled or the client's token becomes invalid, and in
+	// both cases there is nothing more to send.
 	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, earlier, func(b tail.Batch) error {
 		if err := c.recheckToken(); err != nil {
 			return err

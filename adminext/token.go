@@ -24,8 +24,8 @@ func (c *call) trusted(what string) error {
 	return nil
 }
 
-// remote reports whether a request arrived on a site or over TLS, rather than on Caddy's local admin endpoint. In both
-// cases, the operator may have limited the client to GET to make it read-only.
+// remote reports whether a request arrived through a [Site] or over TLS, rather than on Caddy's local admin endpoint.
+// An operator may have restricted such a client to GET requests in order to make it read-only.
 func remote(r *http.Request) bool {
 	_, site := visitOf(r)
 	return site || r.TLS != nil

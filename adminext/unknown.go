@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// readLenient reads the resource in the body as the original DGate did, with a warning for each unknown field.
+// readLenient parses the request body as a resource of c.kind. Like the original DGate, it accepts unknown fields, but
+// it returns a warning for each.
 func (c *call) readLenient() (resource.Object, []string, error) {
 	body, err := readBody(c.w, c.r, c.kind)
 	if err != nil {

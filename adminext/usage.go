@@ -16,7 +16,8 @@ type Quota = ratelimit.Quota
 // ModelUsage counts the LLM tokens that a consumer has used with one model.
 type ModelUsage = ratelimit.ModelUsage
 
-// modelRow gives a [ModelUsage] the fields of a quota, so that both can appear in one list.
+// modelRow adds the window, count and used fields of a [Quota] to a [ModelUsage], so that the usage endpoint can return
+// both types in one list.
 type modelRow struct {
 	ModelUsage
 	Window string `json:"window"`

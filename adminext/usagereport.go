@@ -19,7 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// usageReporter is an [App] that keeps usage by period.
+// usageReporter is an [App] that can report each consumer's usage in the current or the previous period.
 type usageReporter interface {
 	UsageReport(namespace string, previous bool) func(*resource.Consumer) []ratelimit.PeriodUsage
 }

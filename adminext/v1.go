@@ -22,7 +22,7 @@ func v1One(kind *resource.Kind) methods {
 	return m
 }
 
-// everywhere selects all namespaces in a listing.
+// everywhere is the value of the "namespace" query parameter that selects all namespaces.
 const everywhere = "*"
 
 func listV1(c *call) (*reply, error) {
@@ -66,7 +66,7 @@ func putV1(c *call) (*reply, error) {
 	return c.listReply(http.StatusCreated, obj.Key().Namespace, append(warnings, result.Warnings...))
 }
 
-// complete fills in an object's default namespace.
+// complete sets the namespace of obj to the default namespace, if obj needs a namespace and has none.
 func (c *call) complete(obj resource.Object) error {
 	if c.kind.Scope == resource.Global {
 		return nil

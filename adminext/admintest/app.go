@@ -33,17 +33,18 @@ import (
 type App struct {
 	// Store holds the resources.
 	Store change.Store
-	// Code checks modules; nil checks nothing.
+	// Code validates the source code of modules. If it is nil, source code is not validated.
 	Code change.Code
 	// Namespace is the default namespace.
 	Namespace string
 	// ReadyError, BarrierError and OpenError are returned by Ready, Barrier and State.
 	ReadyError, BarrierError, OpenError error
-	// Leaderless hides the leader.
+	// Leaderless makes Status report a follower that knows no leader.
 	Leaderless bool
-	// Waiting, if set, is closed by State, which a request calls before it waits for an index or a leader.
+	// Waiting, if not nil, is closed when State is called. This tells a test that a request is about to wait for an
+	// index or a leader.
 	Waiting chan struct{}
-	// Others records cluster operations.
+	// Others is the fake cluster that Operations returns.
 	Others *Cluster
 	// Logs holds the log output.
 	Logs *observer.ObservedLogs
@@ -58,7 +59,7 @@ func New(tb testing.TB) *App {
 	return on(changetest.New(tb))
 }
 
-// NewNode makes an app on a node that keeps its log in memory, closed at the end of the test.
+// NewNode returns an App backed by a Raft node with an in-memory log. The node is closed when the test ends.
 func NewNode(tb testing.TB) *App {
 	tb.Helper()
 	node := raftstorage.New(raftstorage.Config{Memory: true})

@@ -20,7 +20,7 @@ type Cluster struct {
 	Data string
 	// TokenText is the join token.
 	TokenText string
-	// BreakOff makes a backup fail after Data.
+	// BreakOff makes Backup write Data before it returns Err, to simulate a failure midway.
 	BreakOff bool
 }
 

@@ -59,8 +59,8 @@ func (b clientBody) Read(p []byte) (int, error) {
 type requestBody struct {
 	data   []byte // the body without its content coding
 	loaded bool
-	// counted identifies the last hook whose memory budget was charged for the body. It is the hook's index plus 1, or
-	// 0 for none.
+	// counted records which hook last had the body charged to its memory budget, so that no hook is charged twice. It
+	// is that hook's index in [Hooks] plus 1, or 0 for none.
 	counted int8
 	err     error // the error from the first read; later reads return it too
 }
@@ -81,8 +81,8 @@ func (b *requestBody) read(f *frame) []byte {
 	return b.data
 }
 
-// load reads the body into b. It coordinates with the body's other possible readers: an upstream, or the Request object
-// of a Workers-style handler.
+// load sets b.data to the request body, or b.err on failure. If an upstream or the Request object of a Workers-style
+// handler has already read from the body, load uses the copy in f.s.upload, and fails if that copy is incomplete.
 func (b *requestBody) load(f *frame) {
 	r, u, limit := f.s.r, f.s.upload, f.s.info.MaxBody
 	if u == nil || f.hook != RequestHandler && !u.touched.Load() && u.work == nil {
@@ -93,7 +93,8 @@ func (b *requestBody) load(f *frame) {
 	defer u.mu.Unlock()
 	switch data, whole := u.whole(); {
 	case f.hook == RequestHandler && !u.touched.Load():
-		// b.receive consumes the body and leaves a buffered copy in r.Body. Make the Request object read that copy.
+		// b.receive consumes the body and leaves a buffered copy in r.Body. The Workers-style Request object reads from
+		// u, so point u at that copy afterwards.
 		defer func() { u.ReadCloser = r.Body }()
 		b.receive(f)
 	case !whole:
@@ -137,7 +138,7 @@ func (b *requestBody) receive(f *frame) {
 			b.data, b.err = got.data, got.err
 		case <-ctx.Done():
 			b.err = fmt.Errorf("read the request's body: %w", context.Cause(ctx))
-			r.Body = failedBody{src, b.err} // the goroutine still reads from src
+			r.Body = failedBody{src, b.err} // fail later reads, because the goroutine above is still reading src
 		}
 	})
 	short := b.err == nil && int64(len(b.data)) < size || errors.Is(b.err, http.ErrBodyReadAfterClose)
@@ -146,7 +147,7 @@ func (b *requestBody) receive(f *frame) {
 	}
 	switch {
 	case b.err == nil:
-		r.Body = replay{bytes.NewReader(b.data), src} // keep the client's content coding for forwarding
+		r.Body = replay{bytes.NewReader(b.data), src} // forward the bytes as received, before they are decoded
 		b.decode(f, r.Header, limit)
 	case errors.Is(b.err, errLimit):
 		// Put back what was read, so that the request can still be proxied.

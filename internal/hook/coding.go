@@ -11,8 +11,8 @@ import (
 // ErrCoding is the cause when a script reads a body with an unsupported content coding.
 var ErrCoding = fetch.ErrCoding
 
-// decode decodes a body according to its Content-Encoding values. It returns errLimit if any stage yields more than
-// limit bytes.
+// decode decompresses raw according to the Content-Encoding values in encodings. It returns errLimit if removing any
+// one of the codings yields more than limit bytes.
 func decode(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]byte, error) {
 	list, err := fetch.Codings(encodings)
 	if err != nil || len(raw) == 0 {
@@ -35,8 +35,8 @@ func (f *frame) decode(raw []byte, encodings []string, limit int64) (data []byte
 	bodies := f.vm.Bodies()
 	f.vm.Blocking(func() {
 		data, err = decode(raw, encodings, limit, bodies)
-		// A script must hold one of a limited number of slots to process a large body, and vm.Blocking has released
-		// this script's slot. Adding 0 bytes charges nothing, but reacquires a slot before the script resumes.
+		// Only a limited number of scripts may process large bodies at once, each holding a slot. vm.Blocking has
+		// released this script's slot. bodies.Add(0) reacquires one before the script resumes, without charging memory.
 		bodies.Add(0)
 	})
 	return data, err

@@ -33,8 +33,8 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	return f.response()
 }
 
-// cookieValue formats a value so that it survives the round trip through a browser and getCookie. Browsers accept
-// everything except control characters, and end the value at a semicolon.
+// cookieValue quotes s if necessary, so that getCookie returns s unchanged when a browser sends the cookie back. It
+// throws if s contains a control character, which browsers reject, or a semicolon, which would end the value.
 func (f *frame) cookieValue(s string) string {
 	if i := strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == ';' }); i >= 0 {
 		f.vm.ThrowType("response.cookie: a value cannot hold %q: use encodeURIComponent, and decodeURIComponent for reading", s[i])

@@ -10,9 +10,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 )
 
-// frame binds a Scope to one VM. While a hook runs, vm.Scope returns the hook's frame. Views, such as the ctx and
-// request objects, point to their frame and throw once it is no longer the VM's scope. A frame is never reused on
-// another VM, because views on the first VM may still point to it.
+// frame holds the state that a request (a Scope) has on one VM. While a hook runs, vm.Scope returns the hook's frame.
+// The JavaScript objects that expose the request ("views", such as ctx) point to their frame, and throw if they are
+// used once it is no longer the VM's scope. A frame is never reused on another VM, because views on the first VM may
+// still point to it.
 type frame struct {
 	s  *Scope
 	vm *js.VM
@@ -49,8 +50,8 @@ func (s *Scope) bind(vm *js.VM) *frame {
 	return f
 }
 
-// Namespace returns the namespace of the running script. Host modules with per-namespace data get it from the VM's
-// scope.
+// Namespace returns the namespace of the running script. Host modules that keep data per namespace call it on the
+// result of vm.Scope.
 func (f *frame) Namespace() string {
 	if ns := f.s.info.Namespace; ns != nil {
 		return ns.Name
@@ -62,9 +63,10 @@ func (f *frame) Namespace() string {
 // not access the request.
 func (f *frame) Loops() []string { return f.loops }
 
-// shared is the VM's scope while a callback left pending by an earlier request runs during the hook of f. Such a
-// callback can access f's request only through objects that the hook passed to it, for example in a job queue. The
-// callback may still use fetch and the namespace's data, because the hook may be awaiting its result.
+// shared is what vm.Scope returns when a pending callback from an earlier request runs in the middle of the current
+// request's hook, whose frame is f. The callback can access the current request only through objects that the hook
+// handed to it, for example via a job queue. It may still use fetch and the namespace's data, because the hook may be
+// awaiting its result.
 type shared struct{ f *frame }
 
 // Shared implements [js.SharedScope].
@@ -86,13 +88,14 @@ func (f *frame) Check() {
 // running reports whether f is its VM's current frame.
 func (f *frame) running() bool { return f.c.running() == f }
 
-// object makes the JavaScript object of a view.
+// object wraps a Go implementation of goja.DynamicObject in a JavaScript object on f's VM.
 func (f *frame) object(view goja.DynamicObject) *goja.Object {
 	return f.c.rt.NewDynamicObject(view)
 }
 
-// bag holds the properties that scripts add to a view. It is stored as JSON between hooks, so that it does not depend
-// on a VM.
+// bag holds the custom properties that scripts set on ctx, request, response or response.locals. Between hooks the
+// properties are stored as JSON, because the next hook may run on another VM. The methods' kept argument points to that
+// JSON.
 type bag struct{ obj *goja.Object }
 
 // open returns the bag's JavaScript object. On first use, it restores the properties that earlier hooks saved as JSON.
@@ -138,7 +141,8 @@ func (b *bag) delete(f *frame, kept *[]byte, key string) bool {
 	return b.open(f, kept).Delete(key) == nil
 }
 
-// close serializes the bag as JSON. Values that JSON cannot represent (functions, cycles) are lost.
+// close saves the bag's properties in *kept as JSON, which omits functions. If serialization fails, for example because
+// of a cycle, close drops all the properties and logs a warning.
 func (b *bag) close(f *frame, kept *[]byte) {
 	if b.obj == nil {
 		return
@@ -156,12 +160,13 @@ func (b *bag) close(f *frame, kept *[]byte) {
 	*kept = data
 }
 
-// bagged reports whether the running hook has touched a bag.
+// bagged reports whether the running hook has accessed custom properties, which closeBags must then save.
 func (f *frame) bagged() bool {
 	return f.locals.obj != nil || f.ctxBag.obj != nil || f.requestBag.obj != nil || f.responseBag.obj != nil
 }
 
-// closeBags closes all bags. It may run script code (toJSON, getters).
+// closeBags saves the custom properties of ctx, request, response and response.locals as JSON for later hooks. It may
+// run script code (toJSON, getters).
 func (f *frame) closeBags() {
 	if !f.bagged() {
 		return
@@ -172,7 +177,7 @@ func (f *frame) closeBags() {
 	f.responseBag.close(f, &f.s.bags().response)
 }
 
-// dropBags discards a failed hook's changes to the bags.
+// dropBags discards a failed hook's unsaved changes to the custom properties of ctx, request, response and locals.
 func (f *frame) dropBags() {
 	f.locals, f.ctxBag, f.requestBag, f.responseBag = bag{}, bag{}, bag{}, bag{}
 }

@@ -2,7 +2,8 @@ package hook
 
 import "github.com/dgate-io/caddy-dgate/internal/js"
 
-// Index of each hook in [Hooks], which is also its bit in a program's mask.
+// Index of each hook in [Hooks]. It is also the hook's position in the bit mask of hooks that a compiled program
+// defines.
 const (
 	FetchUpstream = iota
 	RequestModifier
@@ -21,15 +22,16 @@ type Hook struct {
 	// Member names a method of the module's default export that can be used instead of the hook, or is empty. The
 	// method has different parameters from the hook.
 	Member string
-	// Lenient allows an export of this name that is not a function, for modules that predate the hook.
+	// Lenient allows a module to export a non-function under the hook's name. This keeps modules working that used the
+	// name before the hook was introduced.
 	Lenient bool
-	// Params are the names of its parameters.
+	// Params lists the names of the hook's parameters.
 	Params []string
 	// Doc is a one-sentence description for module authors.
 	Doc string
 }
 
-// Hooks lists all hooks. Lookup, metrics, docs and types range over this table.
+// Hooks lists all hooks. Export lookup, metrics, and the generated docs and TypeScript types are derived from it.
 var Hooks = [...]Hook{
 	FetchUpstream: {
 		Name: "fetchUpstream", Alias: "fetchUpstreamUrl", Params: []string{"ctx"},
@@ -66,7 +68,7 @@ func Names() []string {
 	return names
 }
 
-// WithHooks returns engine options that look for the hooks under all their names.
+// WithHooks returns a copy of o that makes the engine look up each of the [Hooks] by its Name, Alias and Member.
 func WithHooks(o js.Options) js.Options {
 	o.Hooks, o.Aliases, o.Members = Names(), map[string]string{}, map[string]string{}
 	for _, h := range Hooks {

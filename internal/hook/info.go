@@ -7,7 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// Info describes the request of a Scope. The gateway fills it from its compiled table; scripts do not modify it.
+// Info holds what the gateway knows about a request, such as the route that it matched. The gateway fills it from its
+// routing table; scripts do not modify it.
 type Info struct {
 	// RemoteAddr is the address of the client without a port, as trusted proxies report it.
 	RemoteAddr string

@@ -17,9 +17,9 @@ type late struct {
 	run      *js.Run // the call that continues in the background; nil until the hook ends
 	promises []goja.Value
 
-	// The next three fields apply if the hook runs in its own context, which can outlive the request (see enter).
-	// cancel cancels the hook's context. Canceling the request does so too, until that link is cut, either by setting
-	// released or by calling attached, the stop function from context.AfterFunc.
+	// The next three fields matter only if frame.enter gave the hook a context that can outlive the request. Calling
+	// cancel cancels that context. By default, a context.AfterFunc calls cancel when the request is canceled. To
+	// prevent that, either set released or call attached, which is the AfterFunc's stop function.
 	cancel   context.CancelCauseFunc
 	attached func() bool
 	released atomic.Bool
@@ -95,8 +95,8 @@ func (l *late) end() {
 	}
 }
 
-// leave is called when a hook has settled. If the hook has background work and has not exceeded a limit, leave saves
-// the call for [Scope.Linger] and returns true.
+// leave is called when a hook has returned or failed with err. If the hook passed promises to ctx.waitUntil and has not
+// exceeded a limit, leave saves r for [Scope.Linger] and returns true. The caller must then not end r.
 func (l *late) leave(r *js.Run, err error) bool {
 	if l == nil || len(l.promises) == 0 {
 		return false
@@ -111,15 +111,16 @@ func (l *late) leave(r *js.Run, err error) bool {
 	return false
 }
 
-// begun reports whether the background phase has begun, in which the request is no longer available.
+// begun reports whether the hook has ended and only its ctx.waitUntil work remains. From then on, scripts must not
+// access the request. l may be nil.
 func (l *late) begun() bool { return l != nil && l.run != nil }
 
 // Lingers reports whether the last hook left background work on its VM. If so, no other hook can run on that VM.
 func (s *Scope) Lingers() bool { return s.late != nil }
 
-// Linger returns a function that finishes the last hook's background work, or nil if there is none. The function may
-// run on another goroutine while the request continues, and takes at most the hook's remaining time. The VM can be
-// released when it returns.
+// Linger returns a function that waits for the promises that the last hook passed to ctx.waitUntil, or nil if there are
+// none. The function may run on another goroutine while the request continues, and is bounded by the hook's timeout.
+// Release the VM only after the function has returned.
 func (s *Scope) Linger() (finish func()) {
 	l := s.late
 	if l == nil {
@@ -129,7 +130,8 @@ func (s *Scope) Linger() (finish func()) {
 	return l.finish
 }
 
-// finish awaits the promises, including any added meanwhile, until the call times out.
+// finish awaits the ctx.waitUntil promises, including any added meanwhile, and then ends l.run. It stops waiting when
+// the hook's timeout expires.
 func (l *late) finish() {
 	defer l.end()
 	vm, failures := l.f.vm, 0

@@ -33,7 +33,7 @@ func (s *Scope) setQuery(list []pair) {
 	p.changed()
 }
 
-// query returns the view of the request's query.
+// query returns the JavaScript object for request.query, creating it on first use.
 func (f *frame) query() *goja.Object {
 	if f.queryObj == nil {
 		f.queryObj = f.queryOver(f.s.pairs())
@@ -41,7 +41,7 @@ func (f *frame) query() *goja.Object {
 	return f.queryObj
 }
 
-// queryOver returns a view of p.
+// queryOver returns a JavaScript query object that reads and modifies p.
 func (f *frame) queryOver(p *pairs) *goja.Object {
 	obj := f.object(&queryView{f, p})
 	f.vm.Must(obj.SetPrototype(f.c.queryPrototype()))
@@ -94,7 +94,8 @@ func (c *vmCache) texts(v goja.Value) []string {
 	return list
 }
 
-// Get implements goja.DynamicObject: a method, or the first value of a parameter.
+// Get implements goja.DynamicObject. It returns the method named key if there is one, and otherwise the first value of
+// the query parameter named key.
 func (v *queryView) Get(key string) goja.Value {
 	v.f.Check()
 	if fn := v.f.c.query.Get(v.f.vm, v.f.c, key); fn != nil {
@@ -152,7 +153,8 @@ func (c *vmCache) viewOf(v goja.Value) (*queryView, bool) {
 	return q, ok
 }
 
-// queryOf finds the view that a method was called on.
+// queryOf returns the queryView behind a method's JavaScript receiver. It throws if the receiver is not a query object
+// or its request has finished.
 func (c *vmCache) queryOf(this goja.Value) *queryView {
 	q, ok := c.viewOf(this)
 	if !ok {
@@ -234,7 +236,8 @@ func deleteQuery(c *vmCache, call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// queryJSON implements query.toJSON. It maps each name to its first value, including names that a method shadows.
+// queryJSON implements query.toJSON. It maps each parameter name to its first value. Unlike property access, it also
+// covers parameters that are named like a method, such as "get".
 func queryJSON(c *vmCache, call goja.FunctionCall) goja.Value {
 	obj, p := c.rt.NewObject(), c.queryOf(call.This).pairs
 	for _, name := range p.names() {

@@ -14,8 +14,8 @@ type field struct {
 	value any
 }
 
-// record is a read-only view of gateway data. For compatibility with the original DGate, a property can also be read
-// with ",omitempty" appended to its name. These aliases are not enumerable.
+// record is the read-only object returned by ctx.service(), ctx.route() and ctx.namespace(). For compatibility with the
+// original DGate, a property can also be read with ",omitempty" appended to its name. These aliases are not enumerable.
 type record struct {
 	f      *frame
 	fields []field

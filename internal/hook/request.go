@@ -53,7 +53,7 @@ func (v *requestView) Get(key string) goja.Value {
 		return f.c.rt.ToValue(r.ContentLength)
 	case "tls":
 		return f.tls()
-	case "body": // readBody as a string, as in the Rust version of DGate
+	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
 		data := f.s.body.read(f)
 		return f.c.rt.ToValue(string(data))
 	}
@@ -110,7 +110,7 @@ func (f *frame) textArg(what string, v goja.Value) string {
 func (f *frame) methodArg(v goja.Value) string {
 	method := strings.ToUpper(f.textArg("request.method", v))
 	switch {
-	case !httpguts.ValidHeaderFieldName(method): // methods and header names are both tokens
+	case !httpguts.ValidHeaderFieldName(method): // HTTP methods have the same syntax as header names
 		f.vm.ThrowType("request.method: %q is not a method", v.String())
 	case method == http.MethodConnect:
 		f.vm.ThrowType("request.method: CONNECT is for proxies and cannot be sent to an upstream")
@@ -118,8 +118,8 @@ func (f *frame) methodArg(v goja.Value) string {
 	return method
 }
 
-// setPath sets the request path. The argument is URL-decoded, like the path that scripts read. Unchanged parts of the
-// path keep the client's original escaping.
+// setPath handles an assignment to request.path. It expects path in decoded form, which is also how scripts read it.
+// Unchanged parts of the path keep the client's original percent-encoding.
 func (f *frame) setPath(path string) {
 	u := f.s.r.URL
 	// added reports whether the new path introduces any of the given characters. Characters that the old path already

@@ -15,9 +15,10 @@ import (
 
 var errUpgrade = errors.New("the response has the status 101, but the request is not a WebSocket handshake for this hook")
 
-// respond makes v, the return value of a hook, the response if v is a Response. A body that the script generates is
-// streamed before the hook ends. Its header is held back until the first chunk, so that the client still gets an error
-// response if the script fails before then. Any other Response is saved in s.rest for SendRest to send.
+// respond handles v, the return value of a hook. If v is a Response, it becomes the response to the client. If the
+// script generates the body as a stream, the body is sent before the hook ends. The response header is then held back
+// until the first chunk, so that the client still gets an error response if the script fails earlier. Any other
+// Response is saved in s.rest for SendRest to send.
 func (f *frame) respond(v goja.Value) error {
 	s := f.s
 	a, err := fetch.AnswerOf(s.r.Context(), v)
@@ -57,7 +58,8 @@ type pumped struct {
 	sent   goja.Value // a promise that settles when the body has been sent
 }
 
-// addHeader adds the headers of a Response to those that were set before.
+// addHeader copies the headers of the Response a to the client's response. They replace existing headers of the same
+// name, except that Set-Cookie values are appended.
 func (s *Scope) addHeader(a *fetch.Answer) {
 	h := s.w.Header()
 	for name, values := range a.Header {
@@ -101,7 +103,7 @@ func (f *frame) pump(r *js.Run) error {
 	default:
 		f.s.broken = err
 		if l := f.late; l != nil && len(l.promises) == 0 {
-			l.end() // cancel the call, so that the stream's timers stop producing data
+			l.end() // cancel the hook's context, so that the stream's timers stop producing data
 		}
 	}
 	return nil
@@ -129,7 +131,8 @@ func (f *frame) piece(a *fetch.Answer, data []byte) error {
 	return err
 }
 
-// Flushing flushes after each write, because a body of unknown length may be an event stream.
+// Flushing is a ResponseWriter that flushes after each write. Use it for bodies of unknown length, which may be event
+// streams that must not be delayed.
 type Flushing struct{ http.ResponseWriter }
 
 // Write implements [io.Writer].

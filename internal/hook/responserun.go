@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// ResponseRun is a running responseModifier, for callers that receive a response's headers before its body. Start the
-// hook with a nil Body. If the hook is not done, call Deliver when the body has arrived. Then call Finish. All calls
-// must be on one goroutine.
+// ResponseRun is a running responseModifier hook. It supports callers that receive a response's headers before its
+// body. They pass [Scope.StartResponseModifier] a response with a nil Body, call Deliver once the body has arrived
+// (unless the hook is already done), and then call Finish. All calls must be on one goroutine.
 type ResponseRun struct {
 	f   *frame
 	up  *upstream
@@ -31,11 +31,11 @@ func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response) *ResponseR
 	return &ResponseRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.context(), f.upstream())}
 }
 
-// Keep registers a function that restores the response headers that did not come from the upstream. The function is
-// called if the hook returns a replacement Response. The headers of that Response take precedence.
+// Keep registers restore, which must add the response headers that did not come from the upstream. If the hook returns
+// a replacement Response, all headers are cleared, restore is called, and the Response's headers are then set on top.
 func (r *ResponseRun) Keep(restore func(http.Header)) { r.up.keep = restore }
 
-// Wait runs the hook until it settles or waits for the body.
+// Wait runs the hook until it either settles or needs the response body from Deliver.
 func (r *ResponseRun) Wait() { r.run.WaitUntil(r.WantsBody) }
 
 // Resume runs the hook as far as possible without blocking, and reports whether the hook has settled. A hook that has
@@ -51,7 +51,7 @@ func (r *ResponseRun) WantsBody() bool { return r.up.deliver != nil }
 // Replaced reports whether the hook has replaced the response body.
 func (r *ResponseRun) Replaced() bool { return r.up.wrote }
 
-// Deliver passes the response body to the hook, still in its content coding.
+// Deliver passes the response body to the hook. The body must be as the upstream sent it, not decompressed.
 func (r *ResponseRun) Deliver(body []byte) {
 	var err error
 	if limit := r.up.limit; limit > 0 && int64(len(body)) > limit {
@@ -61,7 +61,7 @@ func (r *ResponseRun) Deliver(body []byte) {
 	r.deliver(body, err)
 }
 
-// Refuse fails the hook's reads of the body with the given error. The response's body is not changed.
+// Refuse makes the hook's attempts to read the response body fail with the given error. The body itself is not changed.
 func (r *ResponseRun) Refuse(why error) {
 	r.deliver(nil, why)
 }

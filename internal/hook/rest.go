@@ -9,8 +9,8 @@ import (
 )
 
 // SendRest sends the Response that a hook returned, unless the script has already streamed it. Call it last, after
-// releasing the VM, because it blocks on the client and on the body's source. It returns an error if the client
-// received a truncated response, even one that the script streamed.
+// releasing the VM, because both reading the Response's body and writing to the client can block. It returns an error
+// if the response was truncated, whether here or earlier while the script was streaming it.
 func (s *Scope) SendRest() error {
 	a, u, err := s.rest, s.upload, s.broken
 	s.rest = nil
@@ -46,8 +46,9 @@ func (s *Scope) send(a *fetch.Answer) error {
 	defer func() { _ = a.Body.Close() }() // Read reports the errors that matter
 	duplex := s.upload.pending() && !a.Buffered()
 	if duplex && a.Echoes() {
-		// An empty read makes net/http send 100 Continue, which must precede the response header. An error can be
-		// ignored here, because the next read returns it again.
+		// The response echoes the request body, so the client may need a 100 Continue, which must precede the response
+		// header. An empty read makes net/http send it. An error can be ignored, because the next read returns it
+		// again.
 		_, _ = s.upload.Read(nil)
 	}
 	s.writeHead(a.Status, a.Size)
@@ -65,8 +66,8 @@ func (s *Scope) send(a *fetch.Answer) error {
 	return err
 }
 
-// writeEmpty sends a response without a body. During an upload it sets Content-Length: 0, so that the client knows the
-// response is complete while the handler keeps reading.
+// writeEmpty sends a response without a body. If the request body is still arriving, it sets Content-Length: 0, so that
+// the client knows that the response is complete even though the handler keeps reading.
 func (s *Scope) writeEmpty(status int) {
 	if s.upload.pending() && s.r.Method != http.MethodHead {
 		s.writeHead(status, 0)

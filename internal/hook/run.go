@@ -92,8 +92,8 @@ func (s *Scope) call(vm *js.VM, hook int, result func(*frame, goja.Value) error)
 	return s.run(f, hook, result, f.context())
 }
 
-// run runs a hook to completion and passes the hook's return value to the result callback. The callback is skipped if
-// the value would be ignored anyway.
+// run runs a hook to completion and passes its return value to the result callback. Except for fetchUpstream, the
+// callback is skipped if the hook returned a primitive or ctx.response(), since neither can be a Response.
 func (s *Scope) run(f *frame, hook int, result func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook, s.unsent = hook, false
 	ctx := f.enter(s.info.Late)
@@ -102,7 +102,8 @@ func (s *Scope) run(f *frame, hook int, result func(*frame, goja.Value) error, a
 	return err
 }
 
-// finish waits for a hook that has been started.
+// finish waits for the running hook r, passes its return value to result as described for [Scope.run], sends any body
+// that the script streams, and ends the hook. result may be nil.
 func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 	var before func()
 	if !r.Done() {
@@ -139,7 +140,8 @@ func (f *frame) flush() {
 	}
 }
 
-// end ends a call and records its error. A call with background work keeps running; see [Scope.Linger].
+// end records err, the hook's error if any, in the Scope and returns it. It also ends r, unless the hook has left
+// ctx.waitUntil work for [Scope.Linger].
 func (f *frame) end(r *js.Run, err error) error {
 	if err != nil {
 		f.s.breakOff(err)
@@ -215,8 +217,8 @@ func RunScheduled(ctx context.Context, vm *js.VM, info Info, schedule string, du
 	return s.Linger(), err
 }
 
-// causeValue returns the second argument of errorHandler. If cause is a Go error with an HTTPStatus method, the value
-// gets a status property with the status that the client would receive.
+// causeValue converts cause to the JavaScript value that errorHandler gets as its second argument. If cause is a Go
+// error with an HTTPStatus method, the value has a status property with the status that the client would receive.
 func (f *frame) causeValue(cause error) goja.Value {
 	var script *js.Error
 	if !errors.As(cause, &script) {

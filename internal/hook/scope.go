@@ -9,15 +9,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// Scope is the scripts' view of one request. It is created once per request, may run on several VMs in turn, and is
-// used by one goroutine at a time. Keep it within 512 bytes: larger objects with pointers are slower to allocate.
+// Scope holds the state of one request for the hooks that handle it. It is created once per request, may be used with
+// several VMs in turn, and is used by one goroutine at a time. Keep the struct within 512 bytes: Go allocates larger
+// objects with pointers more slowly.
 type Scope struct {
 	w    http.ResponseWriter
 	r    *http.Request
 	info Info
 
 	status int           // the status that the script set, or 0
-	rest   *fetch.Answer // the unsent response, or nil
+	rest   *fetch.Answer // the Response that a hook returned and SendRest has yet to send, or nil
 	upload *upload       // the request body if it is shared with a Worker or the next handler, or nil
 	broken error         // why a started response could not be completed, or nil
 	body   requestBody
@@ -29,7 +30,8 @@ type Scope struct {
 	pathSet, hostSet bool
 	readClient       bool // a hook may have read more than the method and URL
 
-	// failed is the most recent hook error. failedOn is the VM that owns its thrown value.
+	// failed is the most recent hook error. failedOn is the VM that threw it, the only one on which failed.Value is
+	// valid.
 	failed   *js.Error
 	failedOn *js.VM
 

@@ -18,7 +18,7 @@ type State struct {
 	// Failure is the first error from a hook, or nil. It stays set even if another hook then responds.
 	Failure error
 
-	// Watched is true if the request is being tailed, so that its Steps are recorded.
+	// Watched is true if a client of /dgate/tail is watching the request. Only then are Steps recorded.
 	Watched bool
 	Steps   []tail.Step
 
@@ -30,17 +30,19 @@ type State struct {
 // SetID sets the request ID that scripts see, in place of a random one.
 func (s *State) SetID(id string) { s.id = id }
 
-// Step records the duration of a step, if the request is watched.
+// Step appends a processing step, such as a hook call, to s.Steps with the time elapsed since began. It does nothing
+// unless s.Watched is true.
 func (s *State) Step(began time.Time, kind, name string) {
 	if s != nil && s.Watched {
 		s.Steps = append(s.Steps, tail.Step{Name: kind + " " + name, Took: time.Since(began)})
 	}
 }
 
-// bags holds the properties that scripts have added to the views, as JSON between hooks.
+// bags holds the custom properties that scripts have set on response.locals, ctx, request and response. They are stored
+// as JSON between hooks.
 type bags struct{ locals, ctx, request, response []byte }
 
-// bags allocates the bags on first use, since few requests need them.
+// bags returns the storage for custom properties. It is allocated on first use, since few requests need it.
 func (s *State) bags() *bags {
 	if s.kept == nil {
 		s.kept = new(bags)
@@ -48,7 +50,7 @@ func (s *State) bags() *bags {
 	return s.kept
 }
 
-// Clone returns the state for a copy of the request that is served concurrently.
+// Clone returns a copy of s, for use by a duplicate of the request that is served concurrently with the original.
 func (s *State) Clone() State {
 	out := *s
 	out.values = maps.Clone(s.values)

@@ -42,7 +42,8 @@ func (f *frame) tls() goja.Value {
 	return native.ParseJSON(f.vm, data)
 }
 
-// viewTLS omits unverified client certificates, which anyone can forge.
+// viewTLS builds request.tls from the connection state. It omits an unverified client certificate, which anyone can
+// forge.
 func viewTLS(state *tls.ConnectionState) *tlsView {
 	v := &tlsView{
 		// Spell the version as Caddy's configuration and placeholders do: "tls1.3".

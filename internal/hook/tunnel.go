@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
-// MayUpgrade reports whether requestHandler is handling a WebSocket handshake. Only then may fetch forward the
-// handshake.
+// MayUpgrade reports whether the running hook is requestHandler and the request is a WebSocket handshake. Only then may
+// the script forward the handshake with fetch().
 func (f *frame) MayUpgrade() bool {
 	if f.hook != RequestHandler || f.late.begun() {
 		return false
@@ -21,7 +21,8 @@ func (f *frame) MayUpgrade() bool {
 	return httpmsg.Connects(r) || r.ProtoMajor == 1 && strings.EqualFold(r.Header.Get("Upgrade"), "websocket")
 }
 
-// handshakeHeader converts the header of a WebSocket request over HTTP/2 or HTTP/3 to that of HTTP/1.1.
+// handshakeHeader converts the headers of an HTTP/2 or HTTP/3 WebSocket handshake (extended CONNECT) to those of an
+// HTTP/1.1 Upgrade request. It does not modify h.
 func handshakeHeader(h http.Header) http.Header {
 	key := make([]byte, 16)
 	_, _ = rand.Read(key) // it never fails
@@ -51,7 +52,7 @@ func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
 	return nil
 }
 
-// upgrade sends the response to a handshake, and returns the two directions of the client's connection.
+// upgrade accepts the client's WebSocket handshake, and returns a reader and a writer for the client's connection.
 func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
 	h, control := s.w.Header(), http.NewResponseController(s.w)
 	if httpmsg.Connects(s.r) {
@@ -66,6 +67,6 @@ func (s *Scope) upgrade() (from io.ReadCloser, to io.Writer, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	_ = buffered.Flush() // if this fails, the caller's copy fails too
+	_ = buffered.Flush() // a write error resurfaces when tunnel copies to conn
 	return replay{buffered.Reader, conn}, conn, nil
 }

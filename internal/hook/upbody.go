@@ -12,11 +12,11 @@ import (
 	"github.com/dop251/goja"
 )
 
-// upstream is the response that a responseModifier works on. Its body is read only on demand, and is still forwarded
-// afterwards.
+// upstream is the response that a responseModifier works on. The body is buffered only if the script reads it. Reading
+// does not consume the body: the client still receives it.
 type upstream struct {
 	resp *http.Response
-	// src is the original body, or nil if the caller delivers the body separately.
+	// src is the original response body, or nil if the body will be passed to [ResponseRun.Deliver] instead.
 	src io.ReadCloser
 	// status and encoding hold the values from the upstream's original response.
 	status   int
@@ -32,11 +32,11 @@ type upstream struct {
 	plain   bool // whether the decoded field is valid
 
 	written []byte        // the script's replacement body
-	stream  io.ReadCloser // the replacement body, if Go streams it
+	stream  io.ReadCloser // the body of a returned Response, if it can be read without the VM
 	wrote   bool
 }
 
-// load is one read of a whole body. Its fields are set before done is closed.
+// load is the result of reading a whole response body into memory. raw and err are valid once done is closed.
 type load struct {
 	done chan struct{}
 	raw  []byte
@@ -60,7 +60,7 @@ type brokenBodyError struct{ err error }
 func (b *brokenBodyError) Error() string   { return "read the upstream's body: " + b.err.Error() }
 func (b *brokenBodyError) Unwrap() []error { return []error{ErrUpstreamBody, b.err} }
 
-// chosen reports whether a script chose status, meaning that it differs from the status that the upstream sent.
+// chosen reports whether status differs from the one that the upstream sent, which means that a script set it.
 func (up *upstream) chosen(status int) bool { return status != up.status }
 
 // arrived is implemented by bodies that can report whether they are fully readable without blocking.
@@ -106,7 +106,7 @@ func (l *load) read(src io.Reader, size, limit int64) {
 	close(l.done)
 }
 
-// read returns a promise of the decoded content, converted by convert.
+// read returns a promise that resolves to the result of calling convert on the decoded response body.
 func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
 	promise, resolve, reject := f.vm.NewPromise()
 	complete := func() {
@@ -153,7 +153,8 @@ func (up *upstream) wake() {
 	}
 }
 
-// readNow waits for the content on the script's goroutine.
+// readNow is the synchronous form of read: it blocks the script until the response body has arrived, and returns the
+// decoded body. It throws on failure.
 func (up *upstream) readNow(f *frame) []byte {
 	if !up.loaded() {
 		if up.src == nil {
@@ -184,7 +185,7 @@ func (up *upstream) content(f *frame) ([]byte, error) {
 	switch {
 	case up.wrote:
 		return up.written, nil
-	case !bodyAllowed(up.status): // the data after a 101 is not a body
+	case !bodyAllowed(up.status): // in particular, do not read the upgraded connection of a 101 response
 		return nil, nil
 	case errors.Is(up.load.err, errLimit):
 		return nil, tooLarge("upstream", up.limit)
@@ -237,7 +238,7 @@ func (up *upstream) finish() {
 		up.facts.dropStale(resp.Header)
 		setLength(resp.Header, resp.ContentLength)
 		if partial := http.StatusPartialContent; up.status == partial && resp.StatusCode == partial && resp.Header["Content-Range"] == nil {
-			up.setStatus(http.StatusOK) // the replacement is not a range
+			up.setStatus(http.StatusOK) // the script's body is complete, so 206 no longer applies
 		}
 	} else {
 		up.facts.keepLength(resp.Header)
@@ -276,8 +277,8 @@ func (up *upstream) drop() {
 	}
 }
 
-// loadedBody forwards a body that a script has read or is still reading. It returns the buffered bytes first, then any
-// remainder beyond the size limit.
+// loadedBody forwards a response body that a script has read or is still reading. It returns the buffered bytes first.
+// If buffering stopped at the size limit, it then streams the remainder from src.
 type loadedBody struct {
 	load *load
 	src  io.ReadCloser

@@ -16,16 +16,16 @@ import (
 const (
 	// uploadPause is how long an upload may stall before the client is assumed to be waiting for the response.
 	uploadPause = time.Second
-	// smallUpload is the maximum size of a request body that is kept so that it can be read again. A body within this
-	// size is also buffered for background work even if the hook rejected the request.
+	// smallUpload is the largest request body, in bytes, that is copied so that a later hook can read it again. It is
+	// also the largest unread body that is buffered for ctx.waitUntil work after a hook has rejected the request.
 	smallUpload = 64 << 10
 )
 
 var errUploadGone = errors.New("the response ended before the body had arrived")
 
-// upload wraps a request body so that later hooks and background work can read it. For later hooks, it keeps a copy of
-// a small body. For background work, it buffers the unread part before the HTTP handler returns, because net/http then
-// closes the body.
+// upload wraps a request body for two purposes. It keeps a copy of a small body, so that later hooks can read the body
+// again. It can also buffer the unread part for background work (ctx.waitUntil), which must happen before the HTTP
+// handler returns and net/http closes the body.
 type upload struct {
 	io.ReadCloser
 	touched, arrived atomic.Bool
@@ -100,8 +100,8 @@ func (u *upload) whole() ([]byte, bool) {
 // pending reports whether more of the body may still arrive. u may be nil.
 func (u *upload) pending() bool { return u != nil && !u.arrived.Load() }
 
-// keep starts a goroutine that buffers the body for a call's background work. The goroutine pauses while more than
-// limit bytes are unread.
+// keep starts a goroutine that reads the rest of the request body into u.ahead, for use by ctx.waitUntil work. The
+// goroutine pauses while u.ahead holds more than limit bytes, and stops reading once the hook's context (call) is done.
 func (u *upload) keep(call context.Context, bodies *js.Bodies, limit int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -146,7 +146,8 @@ func (u *upload) await(untilPause bool) (paused bool) {
 	return false
 }
 
-// end stops receiving. Reads return the buffered bytes, and then fail if the body is incomplete.
+// end stops reading from the client. Later calls to Read return the buffered bytes, followed by an error if the body is
+// incomplete.
 func (u *upload) end() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -156,8 +157,9 @@ func (u *upload) end() {
 	u.changed.Broadcast()
 }
 
-// keepUpload starts buffering the request body for background work. It skips a large body if the hook rejected the
-// request without reading it.
+// keepUpload starts buffering the request body for the ctx.waitUntil work of a requestHandler. If the hook rejected the
+// request without reading the body, the body is buffered only if it is known to be small and the client is not waiting
+// for 100 Continue.
 func (f *frame) keepUpload(failed bool) {
 	s, u := f.s, f.s.upload
 	if f.hook != RequestHandler || !u.pending() {

@@ -17,7 +17,7 @@ type upstreamView frame
 
 var _ goja.DynamicObject = (*upstreamView)(nil)
 
-// upstream returns the view of the upstream response.
+// upstream returns the JavaScript object for ctx.upstream(), creating it on first use.
 func (f *frame) upstream() *goja.Object {
 	if f.upstreamObj == nil {
 		f.upstreamObj = f.object((*upstreamView)(f))
@@ -62,7 +62,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 		return c.rt.ToValue(resp.ContentLength)
 	case "transferEncoding":
 		return native.Strings(c.vm, resp.TransferEncoding)
-	case "body": // readBody as a string, as in the Rust version of DGate
+	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
 		return c.rt.ToValue(string(up.readNow(f)))
 	}
 	return c.upstream.Get(f.vm, c, key)

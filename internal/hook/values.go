@@ -28,7 +28,7 @@ const (
 	keptDate                   // v is a time.Time
 )
 
-// keep copies a value out of its VM. It throws for values that cannot be copied.
+// keep converts v, the value passed to ctx.set, to Go data that any VM can use. It throws if v cannot be converted.
 func (c *vmCache) keep(key string, v goja.Value) kept {
 	if v == nil || goja.IsUndefined(v) {
 		return kept{v: goja.Undefined()}
@@ -44,8 +44,8 @@ func (c *vmCache) keep(key string, v goja.Value) kept {
 		if _, symbol := v.(*goja.Symbol); symbol {
 			c.vm.ThrowType("ctx.set(%q): a symbol cannot be kept; use a string, number, boolean, plain object, array, Date or ArrayBuffer", key)
 		}
-		// Keep the Go value, not v. A goja string records lazily whether it is ASCII, so sharing one between VMs is
-		// unsafe.
+		// Store the exported Go value rather than v. A goja string modifies itself on first use, to cache whether it is
+		// ASCII, so sharing one between VMs would be a data race.
 		return kept{v: v.Export()}
 	}
 	if data, ok := c.vm.Bytes(v); ok {

@@ -31,8 +31,9 @@ type vmCache struct {
 
 type vmCacheKey struct{}
 
-// cacheOf returns the VM's cache for a new request. It replaces the cache if an earlier request has left code pending
-// on the VM. That code may hold cached methods, which would otherwise act on the new request.
+// cacheOf returns the vmCache to use for a new request on vm. It creates a fresh cache if an earlier request has left
+// callbacks pending on the VM. Those callbacks may hold methods from the old cache, which would act on the new request
+// if the cache were reused.
 func cacheOf(vm *js.VM) *vmCache {
 	latest := vm.Value(vmCacheKey{}, func(vm *js.VM) any { return new(newVMCache(vm)) }).(**vmCache)
 	if old := *latest; old.leftovers != js.Leftovers(vm) {
@@ -56,9 +57,9 @@ func newVMCache(vm *js.VM) *vmCache {
 	}
 }
 
-// running returns the frame of the running hook, or nil. During a callback left over from an earlier request, it
-// returns the frame only if no other frame has used c. Otherwise the callback could call a method of c that it saved
-// during its own request, and the method would act on the current request instead.
+// running returns the frame of the running hook, or nil. If the VM is running a pending callback from an earlier
+// request, it returns the frame only if c has served no request but the current one. Without this check, the callback
+// could call a method that it saved from c during its own request, and the method would act on the current request.
 func (c *vmCache) running() *frame {
 	switch scope := c.vm.Scope().(type) {
 	case *frame:

@@ -54,8 +54,8 @@ func (f *frame) webRequest() *goja.Object {
 	return fetch.NewRequest(f.vm, init)
 }
 
-// workerAnswer sends the Response that fetch returned. Returning nothing is an error, unless the script has responded
-// through ctx.
+// workerAnswer handles v, the return value of a Workers-style fetch handler. It must be a Response, but may be missing
+// if the script has already responded through ctx.
 func (f *frame) workerAnswer(v goja.Value) error {
 	if native.Missing(v) && (f.s.wrote || f.s.status != 0) {
 		return nil
