@@ -20,7 +20,7 @@ type Entry struct {
 	Index, Term uint64
 	// Data is the command, as produced by [Command.Encode] and [Split].
 	Data []byte
-	// NoOp entries only advance the applied index; their Data is ignored.
+	// NoOp marks an entry that only advances the applied index. Its Data is ignored.
 	NoOp bool
 }
 
@@ -43,8 +43,9 @@ type Outcome struct {
 	Index uint64
 	// Results has one item per operation; nil when Err is set.
 	Results []OpResult
-	// Err is a *[resource.Error] if the command was rejected: none of it was applied, and every node gets the same
-	// error. *[HaltError], *[StorageError] and [ErrClosed] are local to this node.
+	// Err is a *[resource.Error] if the command was rejected. In that case nothing was applied, and every node gets the
+	// same error. A *[HaltError], a *[StorageError] or [ErrClosed] means that this node could not process the entry,
+	// though other nodes may have.
 	Err error
 }
 
@@ -269,7 +270,8 @@ func (b *batch) command(index uint64, cmd *Command, outcome *Outcome) error {
 	return b.remember(cmd.ID, outcome)
 }
 
-// roll adds a command's changes to the rolling hash, and queues them in b.changes for publication after the commit.
+// roll folds a command's changes into b.meta.hash, the rolling hash that nodes compare to detect divergence. It also
+// queues the changes in b.changes, which subscribers receive after the commit.
 func (b *batch) roll(index uint64, id [16]byte, p *plan) {
 	h := sha256.New()
 	number := func(v uint64) { h.Write(binary.BigEndian.AppendUint64(nil, v)) }

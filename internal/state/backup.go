@@ -11,9 +11,9 @@ import (
 )
 
 // Backup writes a point-in-time copy of user data, including encrypted keys, jobs and certificate files, without
-// blocking writes. It also works on a halted node. Command IDs and the kinds in clusterKinds, such as members and
-// locks, are omitted. The format is that of a snapshot with a different magic prefix. The argument at becomes
-// [SnapshotHeader.Taken].
+// blocking writes. It works even if the node has stopped applying entries ([DB.Halted]). It omits the command IDs kept
+// for deduplication, and cluster-specific resources such as members and locks. The format is that of a snapshot with a
+// different magic prefix. The given time is recorded as [SnapshotHeader.Taken].
 func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 	s, err := db.beginSnapshot()
 	if err != nil {

@@ -3,7 +3,7 @@ package state
 // CanaryEvent records that a canary started, ended, or got a new share of the traffic. A command with such an event is
 // added to the history even if it changes no resource. CanaryEvent needs [LevelRollouts].
 type CanaryEvent struct {
-	// ID is the candidate's ID. It is empty if there is no event.
+	// ID identifies the candidate, the pending change that the canary tests. It is empty if there is no event.
 	ID string
 	// Namespace is empty for a canary of all namespaces.
 	Namespace string

@@ -27,7 +27,8 @@ const (
 	chunkAge = 65_536
 	// maxChunks limits the number of chunks in a command.
 	maxChunks = MaxCommandSize/chunkSize + 1
-	// levelSplit is the feature level of chunk entries. The assembled command declares its own level.
+	// levelSplit is the feature level that the log entries of a split command declare. The level that the command
+	// itself needs is checked after its chunks are reassembled.
 	levelSplit = 1
 )
 
@@ -35,7 +36,8 @@ const (
 // entry. It is safe to propose the command again from its first chunk.
 var ErrChunksMissing = errors.New("parts of the command are missing")
 
-// large lists the chunks of a command.
+// large is the final log entry of a command that was split into chunks. It holds the command's total size and the
+// hashes of the chunks, in order.
 type large struct {
 	size uint64
 	sums [][sha256.Size]byte
@@ -88,7 +90,8 @@ func decodeLarge(msg []byte) (*large, error) {
 	return l, err
 }
 
-// chunkHeader precedes a stored chunk. It holds the reference count and the chunk's key in bucketChunkOrder.
+// chunkHeader precedes the data of a stored chunk. wanted is the reference count. index is that of the last log entry
+// that carried the chunk, and is the chunk's key in bucketChunkOrder.
 type chunkHeader struct {
 	wanted uint32
 	index  uint64
@@ -136,8 +139,8 @@ func (b *batch) putChunk(index uint64, data []byte) error {
 	return b.collectChunks(index)
 }
 
-// collectChunks drops the oldest chunks while they exceed chunkBudget or chunkAge. It depends only on the log, so all
-// nodes drop the same ones.
+// collectChunks garbage-collects stored chunks, oldest first, until their total size is within chunkBudget and all are
+// fewer than chunkAge log entries old. The result depends only on the log, so all nodes drop the same chunks.
 func (b *batch) collectChunks(index uint64) error {
 	order := b.tx.Bucket(bucketChunkOrder)
 	for {
@@ -209,7 +212,7 @@ func (b *batch) assemble(l *large) (command []byte, rejection, err error) {
 	return command, rejection, nil
 }
 
-// countChunks recomputes the bytes of all chunks, for a restored database.
+// countChunks returns the total size of the stored chunks, to recompute meta.chunkBytes after loading a snapshot.
 func countChunks(tx *bolt.Tx) (uint64, error) {
 	var total uint64
 	err := tx.Bucket(bucketChunks).ForEach(func(_, value []byte) error {

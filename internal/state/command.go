@@ -14,7 +14,7 @@ type Mode uint8
 
 // The modes of conditions.
 const (
-	// Any always holds.
+	// Any makes the operation unconditional.
 	Any Mode = iota
 	// Absent requires that the resource does not exist: create only.
 	Absent
@@ -24,8 +24,8 @@ const (
 	AtVersion
 )
 
-// Condition must hold when an operation is applied, or its whole command fails with the code
-// precondition_failed.
+// Condition is a precondition of an operation. If it does not hold when the operation is applied, the whole command
+// fails with the error code "precondition_failed".
 type Condition struct {
 	Mode    Mode
 	Version uint64 // for AtVersion
@@ -49,8 +49,9 @@ type Op struct {
 	Data []byte
 	// If must hold for the change to happen.
 	If Condition
-	// Against holds the fingerprints of the resources that Data was validated against. If any of those fingerprints has
-	// changed by the time the operation is applied, the operation fails with the code conflict.
+	// Against maps each resource that Data was validated against, such as a document's collection, to its
+	// [Record.Fingerprint] at the time. If a fingerprint differs when the operation is applied, the validation is out
+	// of date, and the operation fails with the error code "conflict".
 	Against map[resource.Key]string
 	// Needs lists the resources that this resource depends on. They cannot be deleted while this resource exists,
 	// unless the same command deletes it too. Needs applies only to internal kinds; see [Internal].
@@ -90,8 +91,9 @@ type Command struct {
 	// ID deduplicates the command. If a command with this ID was already applied, Apply returns the earlier outcome and
 	// changes nothing. The zero ID is not deduplicated.
 	ID [16]byte
-	// Since is the proposer's applied index when it first proposed the command. If that was too long ago to detect a
-	// duplicate, the command is rejected; see [ErrForgotten].
+	// Since is the last log index that the proposing node had applied when it first proposed the command. If command
+	// IDs after that index have already been evicted, a duplicate would go undetected, so the command is rejected with
+	// [ErrForgotten].
 	Since uint64
 	// Time becomes createdAt and updatedAt of the changed resources. The proposer sets it, because nodes would diverge
 	// if each read its own clock while applying.
@@ -108,9 +110,10 @@ type Command struct {
 	Ops []Op
 	// Restore, if set, replaces all user data with a backup. Ops must then be empty.
 	Restore *Restore
-	// Anew makes resource versions jump above all versions that any cluster has assigned so far. Restores and
-	// recoveries set it. Versions are derived from log indexes, which can repeat after a restore or a recovery. Without
-	// the jump, a client could see the same version for different content. Anew needs [LevelAnew].
+	// Anew makes resource versions jump ahead, past any version that this or another cluster has assigned. It is set
+	// when restoring a backup or recovering a cluster. Versions are derived from log indexes, which can repeat after
+	// those operations, so without the jump a client could see one version with two different contents. All members
+	// must support feature level [LevelAnew].
 	Anew bool
 	// Origin identifies the author of the changes. The history records only commands that have an Origin; see
 	// [Origin.Keeps]. Origin needs [LevelTrials].
@@ -126,12 +129,14 @@ const (
 	MaxCommandSize = 24 << 20
 	// MaxOps bounds the operations of one command.
 	MaxOps = 10_000
-	// maxListed limits the operations on [Listed] records, which do not count toward MaxOps. Applying resource files
-	// takes one such operation for each resource that is in the files or was removed from them.
+	// maxListed limits a command's operations on [Listed] records, which track the resources that resource files
+	// declare. They do not count toward MaxOps, because loading the files takes one for each declared or removed
+	// resource, in addition to the actual changes.
 	maxListed = 3 * MaxOps
 	// maxPart is the maximum length of the kind, the namespace and the name in a key.
 	maxPart = 1 << 10
-	// maxToken bounds the token of a claim; it is part of a bbolt key.
+	// maxToken is the maximum length of [resource.Claim.Token]. The token becomes part of a key, and bbolt limits key
+	// size.
 	maxToken = 16 << 10
 )
 
@@ -168,8 +173,9 @@ func (t changeType) ofCluster() bool {
 	return t == setClusterID || t == replaceClusterID || t == restoreBackup
 }
 
-// change is the wire form of an operation. It carries the object's references, claims and fingerprint, so that
-// applying it does not depend on how this version interprets the object.
+// change is an [Op] as encoded in the log. The proposing node extracts the object's references, uniqueness claims and
+// fingerprint, and includes them here. Other nodes need not interpret the object, so different DGate releases apply the
+// change identically.
 type change struct {
 	typ         changeType
 	key         resource.Key

@@ -16,8 +16,9 @@ func (c *Command) Counted(o Outcome) (counted map[int][]byte) {
 	return counted
 }
 
-// After returns a copy of c to pass to [DB.Outcome]. In the copy, each increment is replaced by a put of the resulting
-// document. The argument holds those documents, as returned by [Command.Counted].
+// After returns a copy of c in which each increment is replaced by a put of the resulting document. counted holds those
+// documents, as the leader's [Command.Counted] returned them. Given the copy, [DB.Outcome] can report the result of an
+// increment even if the document has changed again since.
 func (c *Command) After(counted map[int][]byte) *Command {
 	after := *c
 	after.Ops = slices.Clone(c.Ops)

@@ -16,27 +16,28 @@ import (
 // FileName is the name of the database in its directory.
 const FileName = "state.db"
 
-// closeTimeout is how long Close waits for views that are still open.
+// closeTimeout is how long Close waits for read transactions to finish.
 const closeTimeout = 5 * time.Second
 
 // Options are the rarely needed settings of [Open].
 type Options struct {
-	// BootID identifies the current boot of this machine. It defaults to the kernel's boot ID. If that is
-	// unavailable, every unclean shutdown causes a rebuild.
+	// BootID identifies the current boot of this machine, so that Open can tell a process crash from a machine crash,
+	// which may lose unsynced writes. It defaults to the kernel's boot ID. If that is unavailable, Open discards
+	// state.db after every unclean shutdown.
 	BootID string
 
 	window int    // overrides dedupeWindow in tests
 	bounds bounds // overrides the history limits in tests
 }
 
-// DB is the state of one node. It is safe for concurrent use.
+// DB is one node's copy of the replicated state. It is safe for concurrent use.
 type DB struct {
 	dir     string
 	window  int    // number of command IDs kept for deduplication; the same on all nodes
 	bounds  bounds // history limits; the same on all nodes
 	rebuilt string // why Open discarded the state
 
-	applying sync.Mutex // held by Apply, Restore and Close; guards handle against change
+	applying sync.Mutex // serializes Apply, Restore and Close
 	handle   *handle    // replacing the handle requires both applying and mu
 	// pendingBootID is the boot ID that still has to be written to [dirtyFile], because the disk was full during Open.
 	pendingBootID string
@@ -119,14 +120,16 @@ func (db *DB) AppliedTerm() uint64 { return db.current().term }
 // ClusterID is the id of the cluster, or "" before the first command.
 func (db *DB) ClusterID() string { return db.current().clusterID }
 
-// SealID returns the cluster ID that encrypted values are bound to. This is the original ID of the cluster that
-// encrypted them, so it stays the same when the cluster ID is replaced. Restoring a backup adopts the backup's seal ID.
+// SealID returns the cluster ID that is needed to decrypt stored secrets: the ID that the cluster had when it was
+// created. Unlike [DB.ClusterID], it is not changed by [Command.ReplaceID]. After a backup is restored, it is the seal
+// ID of the cluster that made the backup.
 func (db *DB) SealID() string {
 	m := db.current()
 	return m.sealID()
 }
 
-// Hash is a rolling hash of all changes, in hexadecimal: equal on all nodes at equal index.
+// Hash returns a rolling hash of all applied changes, in hexadecimal. Nodes that have applied the log up to the same
+// index have the same hash.
 func (db *DB) Hash() string {
 	m := db.current()
 	return hex.EncodeToString(m.hash[:])
@@ -136,7 +139,7 @@ func (db *DB) Hash() string {
 type Changelog struct {
 	// Index is the index of the last applied entry.
 	Index uint64
-	// Count is how many resources were put with new data or deleted.
+	// Count is the total number of times that a resource was created, modified or deleted.
 	Count uint64
 	// Hash is equal on all nodes at the same index, see [DB.Hash].
 	Hash string

@@ -38,7 +38,8 @@ const (
 	flagChanged = 2
 )
 
-// intendedWrite is the record that an operation was meant to write.
+// intendedWrite is the record that an operation asks to store. It is used to reconstruct the result of an already
+// applied command if the resource has changed since.
 type intendedWrite struct {
 	Record
 	counted bool // the operation is an increment, so Data is not the resulting value
@@ -61,7 +62,7 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 	return outcome, known, err
 }
 
-// written returns the intended writes of a decoded command.
+// written returns the record that each operation asks to store. c must have been decoded from a log entry.
 func (c *Command) written() (all []intendedWrite) {
 	for _, ch := range c.changes {
 		if !ch.typ.ofCluster() {
@@ -71,9 +72,10 @@ func (c *Command) written() (all []intendedWrite) {
 	return all
 }
 
-// remembered returns the outcome of an already applied command, or nil. The outcome holds the records as the command
-// wrote them, even if the resources have changed since. If it held the current versions, the caller could use them in a
-// conditional write and overwrite a change that it has never seen.
+// remembered returns the outcome of the command with the given ID if it was already applied, or else nil. The outcome
+// holds the records as that command wrote them; those that have since changed are reconstructed from written. Returning
+// current versions instead would let the caller use them in a conditional write, and overwrite a change that it has
+// never seen.
 func remembered(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outcome, error) {
 	if id == [16]byte{} {
 		return nil, nil
@@ -125,7 +127,8 @@ func otherCommand(index uint64) *Outcome {
 	return &Outcome{Index: index, Err: resource.Errorf(resource.Conflict, "another command had the same id, at index %d", index)}
 }
 
-// remember stores a command's outcome under its ID, and evicts IDs beyond the window.
+// remember stores a command's outcome under its ID, so that a retry is recognized as a duplicate. It evicts the oldest
+// IDs once there are more than b.window.
 func (b *batch) remember(id [16]byte, outcome *Outcome) error {
 	if id == [16]byte{} {
 		return nil

@@ -44,7 +44,7 @@ const (
 	envOrigin     protowire.Number = 10
 )
 
-// The fields of a change.
+// Protobuf field numbers of the Change message, which encodes one operation of a command.
 const (
 	changeTypeField   protowire.Number = 1
 	changeKind        protowire.Number = 2
@@ -61,7 +61,8 @@ const (
 	changeIncrement   protowire.Number = 13 // nested fields: name, amount
 )
 
-// envelope is a decoded log entry: a command, or a chunk, or a reference to chunks.
+// envelope is a decoded log entry. It holds a whole command, one chunk of a command that [Split] divided, or (in large)
+// the list of chunks that completes such a command.
 type envelope struct {
 	command Command
 	chunk   []byte

@@ -21,7 +21,7 @@ var ErrOutdated = errors.New("a dependency of the resource changed after validat
 type HaltError struct {
 	// Index is the entry that was not applied.
 	Index uint64
-	// Reason is for the log and for status pages.
+	// Reason explains why the entry could not be applied. It is shown in logs and on status pages.
 	Reason string
 }
 
@@ -63,8 +63,9 @@ func damaged(key resource.Key, err error) error {
 // maxReported limits how many failures one error reports.
 const maxReported = 100
 
-// err joins a plan's failures into one error. The error has the code of the first failure, and the messages and fields
-// of up to maxReported failures.
+// err joins a plan's failures into one error, or returns nil. The error has the code of the first failure, and the
+// messages and fields of up to maxReported failures. ops is the number of operations in the command, and firstOp the
+// number of cluster-wide changes before them, which [OpError.Op] does not count.
 func (p *plan) err(firstOp, ops int) error {
 	if len(p.failures) == 0 {
 		return nil

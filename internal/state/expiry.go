@@ -10,13 +10,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// A resource ceases to exist at its expiry time. Readers compare that time with the local clock, and commands compare
-// it with the proposer's timestamp. Each command also deletes some expired resources, the same ones on every node.
+// A resource ceases to exist at its expiry time. Reads compare that time with the local clock. Applying a command
+// compares it with [Command.Time] instead, so that all nodes agree. Each command also deletes a batch of expired
+// resources from the database.
 
 // maxExpired limits how many expired resources one command deletes in addition to its own changes.
 const maxExpired = 500
 
-// expiryOf converts an expiry time to its stored form.
+// expiryOf converts an expiry time to Unix milliseconds. It returns 0, meaning never, only for the zero time.
 func expiryOf(t time.Time) int64 {
 	if t.IsZero() {
 		return 0

@@ -7,8 +7,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// FeatureLevel is the highest command level that this version understands. Each command declares the level that it
-// needs. A command that needs more than FeatureLevel halts this node.
+// FeatureLevel is the highest feature level that this release supports. The level increases whenever commands gain
+// something that older releases cannot apply correctly. Each command declares the level that it needs, and this node
+// stops applying the log at a command that needs more than FeatureLevel.
 const FeatureLevel = 14
 
 // level returns the [FeatureLevel] that a change type needs. A new type gets the next level, so that it is not
@@ -24,7 +25,7 @@ func (t changeType) level() int {
 }
 
 const (
-	// LevelAnew is the level of [Command.Anew].
+	// LevelAnew adds [Command.Anew], which makes resource versions jump ahead after a restore or a recovery.
 	LevelAnew = 2
 	// LevelUse adds resources with policies. Older versions would ignore the policies and leave routes unprotected.
 	LevelUse = 3
@@ -34,19 +35,24 @@ const (
 	LevelCounts = 5
 	// LevelSchedules adds module schedules, which older versions would drop when they update a module.
 	LevelSchedules = 6
-	// LevelTrials adds tokens, candidates, and the authors of changes.
+	// LevelTrials adds token resources, candidates (pending changes under test), and the change history with its
+	// authors.
 	LevelTrials = 7
-	// LevelAccess adds strictPaths, the policy auth, and the policy options that came with them.
+	// LevelAccess adds "strictPaths" and the auth policy. For the jwt and oidc policies, it adds "tenants", "ca" and
+	// non-string values in "claims". It also adds option values that need conversion, such as a number given for a
+	// string.
 	LevelAccess = 8
 	// LevelQuotas adds named rate limits and calendar periods. From this level on, a rate limit's counters do not
 	// depend on its position in the list of policies.
 	LevelQuotas = 9
 	// LevelServices adds retryOn, totalTimeout, discovery, credential, clientCertificate, and mirroring to a service.
 	LevelServices = 10
-	// LevelRollouts adds candidates with steps or a namespace, and the record of applied resource files.
+	// LevelRollouts adds canaries whose traffic grows in steps, candidates limited to one namespace, and [Listed]
+	// records, which track the resources that resource files declare.
 	LevelRollouts = 11
-	// LevelRoutes adds the route fields "hosts", "when" and "rewrite", the namespace field "errors", and the options of
-	// the validate policy that were introduced with them.
+	// LevelRoutes adds the route fields "hosts", "when" and "rewrite", the namespace field "errors", and the validate
+	// policy's options "content", "cookies", "path", "styles" and "openapi". It also adds path parameters in the Caddy
+	// directives and conditions of steps, module steps in namespaces and services, and the extended schedule syntax.
 	LevelRoutes = 12
 	// LevelTokens adds the llm policy, the rate limit option "count", and the jwt option "resource".
 	LevelTokens = 13
@@ -72,8 +78,8 @@ func levelOfData(key resource.Key, data []byte) int {
 	return 1
 }
 
-// levelOfCandidate returns the feature level that a candidate record needs. This includes the level of the command
-// inside the record, because every node must understand that command to serve the canary.
+// levelOfCandidate returns the feature level that a [Candidate] resource needs. data embeds the pending change as an
+// encoded command. That command's level counts too, because every node must decode it to serve canary traffic.
 func levelOfCandidate(data []byte) int {
 	var record candidate.Record
 	if json.Unmarshal(data, &record) != nil {
@@ -126,7 +132,8 @@ func (c *Command) levelWith(changes []change) int {
 
 // Level is the [FeatureLevel] that all members must have before the command can be proposed.
 func (c *Command) Level() int {
-	// Passing c.changes is unnecessary, because Decode copies the changes into the fields that are checked below.
+	// Pass nil to get only the level of c.Anew and c.Origin. The code below covers the changes, even for a decoded
+	// command, because Decode copies c.changes into c.Ops, c.Restore and c.ClusterID.
 	level := c.levelWith(nil)
 	for _, op := range c.Ops {
 		level = max(level, op.changeType().level(), levelOfData(op.Key, op.Data), levelOfExpiry(expiryOf(op.Expires)))
@@ -142,7 +149,8 @@ func (c *Command) Level() int {
 	return level
 }
 
-// UsedLevel is the [FeatureLevel] that all members have agreed on, as far as this node has applied the log.
+// UsedLevel returns the feature level that the cluster has enabled, which all members support. It reads this node's
+// copy of the setting, which may lag behind the leader's.
 func (db *DB) UsedLevel() int {
 	level := 1
 	_ = db.View(func(r *Reader) error { // a closed database reports level 1

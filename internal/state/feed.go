@@ -17,15 +17,15 @@ type Change struct {
 // feedSize is how many changes are kept for slow subscribers.
 const feedSize = 4096
 
-// feed is a ring buffer of recent changes. Subscribers read at their own pace; one that falls behind by more than the
-// buffer must resync.
+// feed is a ring buffer of recent changes. Subscribers read at their own pace. A subscriber that falls more than
+// feedSize changes behind must resync, that is, reread the whole state.
 type feed struct {
 	mu         sync.Mutex
 	ring       [feedSize]Change
 	next       uint64        // how many changes were ever published
 	floor      uint64        // the feed has only the changes after this log index
 	generation uint64        // counts resets
-	wake       chan struct{} // closed and replaced when there is something new
+	wake       chan struct{} // closed to wake waiting subscribers; created on demand
 	closed     bool
 }
 
@@ -97,7 +97,8 @@ func (db *DB) Subscribe(from uint64) *Subscription {
 		}
 		s.position--
 	}
-	// Older changes have been overwritten, and the subscriber may have missed some.
+	// Every buffered change is newer than from. If the ring has wrapped around, changes that the subscriber needs may
+	// have been overwritten.
 	s.resync = s.position > 0 && f.next > feedSize
 	return s
 }

@@ -16,18 +16,20 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
 )
 
-// dirtyFile exists while the state is open, and remains after an unclean shutdown.
+// dirtyFile names a marker file that holds the kernel's boot ID. Open writes it and Close removes it, so finding it at
+// startup indicates an unclean shutdown.
 const dirtyFile = "dirty"
 
 // FileNames returns the names of all files that a state keeps in its directory.
 func FileNames() []string { return []string{FileName, FileName + ".new", dirtyFile} }
 
-// unknownBoot is written if the boot ID is unavailable. A dirty file with this value always causes a rebuild.
+// unknownBoot is written to dirtyFile if the boot ID is unavailable. When Open finds this value, it cannot rule out a
+// machine crash, so it discards state.db.
 const unknownBoot = "unknown"
 
-// boltOptions returns the options for state.db. Writes skip fsync, because the Raft log makes them durable and a
-// changed boot ID reveals when they may have been lost. The initial mmap is large because bbolt must wait for all
-// readers before it can remap a growing file.
+// boltOptions returns the options for state.db. Writes skip fsync: Open detects a machine crash by the changed boot ID,
+// and the state is then rebuilt from the Raft log. The initial mmap is large because bbolt must wait for all readers
+// before it can remap a growing file.
 func boltOptions() *bolt.Options {
 	opts := &bolt.Options{
 		Timeout:        time.Second,
@@ -137,7 +139,8 @@ func create(tx *bolt.Tx, m *meta) error {
 	return m.write(tx)
 }
 
-// verify reads every resource, so that damage is found before it is served.
+// verify checks the file format, the buckets, and the checksums of all resources and history records, so that
+// corruption is found at startup. It returns the state's metadata.
 func verify(tx *bolt.Tx) (meta, error) {
 	m, err := readMeta(tx)
 	var unknown *unknownError

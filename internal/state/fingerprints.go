@@ -50,8 +50,8 @@ func (p *plan) left(key resource.Key) (*stored, error) {
 	return getStored(p.tx, key)
 }
 
-// checkedAgainst reports whether the command stores a value for e that was validated against the new fingerprint of
-// target.
+// checkedAgainst reports whether e's new value was validated against the fingerprint that target will have after the
+// command. An example is a document that was validated against its collection's new schema.
 func (e *effect) checkedAgainst(target *effect) bool {
 	return slices.ContainsFunc(e.checked, func(r resource.Reference) bool {
 		return r.Target == target.key && r.Fingerprint == target.new.fingerprint
@@ -71,7 +71,8 @@ func withoutFingerprints(refs []resource.Reference) []resource.Reference {
 	return plain
 }
 
-// fingerprinted names what a kind's fingerprint covers, for error messages.
+// fingerprinted returns the word that error messages use for the part of a resource that its fingerprint covers, such
+// as the schema of a collection.
 func fingerprinted(kind string) string {
 	if k, ok := resource.ByName(kind); ok && k.Fingerprinted != "" {
 		return k.Fingerprinted

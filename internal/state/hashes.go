@@ -21,7 +21,7 @@ type hashAt struct {
 	hash  [32]byte
 }
 
-// reset drops all hashes and starts from the current one.
+// reset discards the recorded hashes and keeps only m.hash.
 func (h *hashes) reset(m meta) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -24,11 +24,11 @@ const (
 	maxHistoryAge   = 90 * 24 * time.Hour
 )
 
-// bounds limits the number of transactions in the history and their total size. If the contents that one transaction
-// replaces exceed half the size limit, the history records the transaction without those contents.
+// bounds limits the number of transactions in the history and their total size. If a single transaction overwrites or
+// deletes more than bytes/2 of resource data, it is recorded without that old data; see [Transaction.Large].
 type bounds struct{ count, bytes uint64 }
 
-// Transaction is a command that the history keeps.
+// Transaction is the history's record of one applied command.
 type Transaction struct {
 	// Index is the version that the command assigned to the changed resources.
 	Index uint64
@@ -37,7 +37,7 @@ type Transaction struct {
 	Origin
 	// Changes lists the changed resources. It is empty for a backup restore, or if there is only a [CanaryEvent].
 	Changes []Revision
-	// Large is true if the previous contents were too large to keep.
+	// Large is true if the history omits the old data of the changed resources, because there was too much of it.
 	Large bool
 }
 
@@ -46,7 +46,7 @@ type Revision struct {
 	Key resource.Key
 	// Before and After identify the old and new content.
 	Before, After Content
-	// Version is the version of Before.
+	// Version is the resource's version before the transaction, or 0 if the resource did not exist.
 	Version uint64
 }
 
@@ -119,8 +119,8 @@ func (b *batch) addTransaction(t *Transaction, before []*stored) error {
 	}
 	value := t.encode()
 	if old := history.Get(indexKey(t.Index)); old != nil {
-		// The index is taken by a transaction from another cluster's backup, so replace that transaction. This can
-		// happen after a restore without [Command.Anew].
+		// The history already has a transaction at t.Index, which came from a restored backup. Replace it. Indexes can
+		// collide only if the restore did not make versions jump ahead with [Command.Anew].
 		if err := b.forget(history, contents, indexKey(t.Index), old); err != nil {
 			return err
 		}
@@ -167,8 +167,8 @@ func (b *batch) forget(history, contents *bolt.Bucket, key, value []byte) error 
 	return history.Delete(key)
 }
 
-// count adds delta to the reference count of a stored content, and deletes the content when the count reaches zero.
-// data is needed only for the first reference.
+// count adds delta to the reference count of the old resource data that the contents bucket holds under the given hash.
+// It deletes the entry when the count reaches zero. data is needed only if the entry does not exist yet.
 func (b *batch) count(contents *bolt.Bucket, of Content, data []byte, delta int) error {
 	var users uint64
 	if value := contents.Get(of[:]); value != nil {
@@ -206,7 +206,7 @@ func decodeContent(value []byte) (users uint64, data []byte, err error) {
 	return users, data, err
 }
 
-// The fields of a transaction. Its index is its key.
+// Protobuf field numbers of a stored [Transaction]. Index has no field, because it is the key in bucketHistory.
 const (
 	txTime     protowire.Number = 1
 	txOrigin   protowire.Number = 2

@@ -34,7 +34,8 @@ func (r *Reader) History(before uint64) iter.Seq2[*Transaction, error] {
 	}
 }
 
-// Transaction returns the transaction that assigned a version, or nil if it is not in the history.
+// Transaction returns the transaction with the given [Transaction.Index], which is a resource version rather than a log
+// index. It returns nil if the history has no such transaction.
 func (r *Reader) Transaction(index uint64) (*Transaction, error) {
 	bucket := r.tx.Bucket(bucketHistory)
 	if bucket == nil {
@@ -47,8 +48,8 @@ func (r *Reader) Transaction(index uint64) (*Transaction, error) {
 	return decodeTransaction(indexKey(index), value)
 }
 
-// Content returns a resource's content by hash, or false if it is no longer kept. It needs the key because current
-// content is read from the resource itself.
+// Content returns the past or current data of a resource, given the data's hash, or false if it is no longer kept. The
+// history stores only data that was replaced or deleted, so Content falls back to reading the live resource at key.
 func (r *Reader) Content(key resource.Key, content Content) (Record, bool, error) {
 	if bucket := r.tx.Bucket(bucketContents); bucket != nil {
 		if value := bucket.Get(content[:]); value != nil {

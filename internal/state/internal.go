@@ -2,27 +2,28 @@ package state
 
 import "slices"
 
-// The store's internal kinds. They are not in the registry, so clients cannot address them. Each comment below names
-// the package that owns the kind's data. Like other resources, they are versioned, replicated and persisted. They also
-// support conditions and dependencies; see [Op].
+// Resource kinds that are reserved for the store. They are not registered in package resource, so API clients cannot
+// address them. Like user-facing resources, they are versioned, replicated and persisted, and they support
+// preconditions ([Op.If]) and dependencies ([Op.Needs]).
 const (
-	// DataKey is a wrapped key that encrypts secrets; package keyring.
+	// DataKey is a key that encrypts secrets, itself stored encrypted. Package keyring manages it.
 	DataKey = "datakey"
-	// Member is a server of the cluster, keyed by server ID; package raftstorage.
+	// Member is a server of the cluster, keyed by server ID. Package raftstorage manages it.
 	Member = "member"
-	// Session lasts for one run of a node. Ending a session releases its locks; package raftstorage.
+	// Session represents one run of a node. Ending a session releases its locks. Package raftstorage manages it.
 	Session = "session"
-	// Lock is held by a session. Its version is the fencing token; package raftstorage.
+	// Lock is a cluster-wide lock held by a session. Its version is the fencing token. Package raftstorage manages it.
 	Lock = "lock"
-	// Job records the last run of a task that only one node of the cluster performs; package raftstorage.
+	// Job records the last run of a task that only one node of the cluster performs. Package raftstorage manages it.
 	Job = "job"
-	// File is an entry in the certificate storage, keyed by path; package raftstorage.
+	// File is an entry in the certificate storage, keyed by path. Package raftstorage manages it.
 	File = "file"
-	// Setting is a cluster-wide setting; package raftstorage.
+	// Setting is a cluster-wide setting. Package raftstorage manages it.
 	Setting = "setting"
-	// Candidate is a pending change that is being tested before it takes effect; package change.
+	// Candidate is a pending change that is being tested before it takes effect. Package change manages it.
 	Candidate = "candidate"
-	// Listed records which resources the nodes' resource files declare; package change. It needs [LevelRollouts].
+	// Listed records which resources the nodes' resource files declare. It needs feature level [LevelRollouts]. Package
+	// change manages it.
 	Listed = "listed"
 	// Part is a piece of a backup that is about to be restored, see [Restore].
 	Part = "part"
@@ -35,5 +36,6 @@ var (
 	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part}
 )
 
-// Internal reports whether kind is one of the store's own rather than in the registry.
+// Internal reports whether kind is reserved for the store, as opposed to a user-facing kind registered in package
+// resource.
 func Internal(kind string) bool { return slices.Contains(internalKinds, kind) }

@@ -41,7 +41,7 @@ var (
 	}
 )
 
-// join joins parts with zero bytes. Only the last part may contain one.
+// join builds a database key by joining parts with zero bytes. Only the last part may itself contain a zero byte.
 func join(parts ...string) []byte {
 	n := len(parts)
 	for _, p := range parts {
@@ -66,7 +66,7 @@ func splitItemKey(kind string, b []byte) (resource.Key, bool) {
 	return resource.Key{Kind: kind, Namespace: string(namespace), Name: string(name)}, ok
 }
 
-// refPrefix is the beginning of the keys of all references to target.
+// refPrefix returns the key prefix under which bucketRefs lists the resources that refer to target.
 func refPrefix(target resource.Key) []byte {
 	return join(target.Kind, target.Namespace, target.Name, "")
 }

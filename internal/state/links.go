@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// linkedFirst ranks the kinds of referring resources. A "still linked" error names only the highest-ranked kind. Kinds
-// that are not listed rank last.
+// linkedFirst decides which kind a "cannot delete: ... still linked" error names when resources of several kinds refer
+// to the deleted resource. Earlier kinds take precedence, and unlisted kinds come last.
 var linkedFirst = []string{"route", "service", "module", "domain", "collection"}
 
 // checkUnused records a failure if other resources still refer to the resource that e deletes.
@@ -56,7 +56,8 @@ func (p *plan) linkedKinds(e *effect, count func(*effect) bool) (map[string]bool
 	return kinds, nil
 }
 
-// touches reports whether the command affects a resource. An expired one is added to the plan for deletion.
+// touches reports whether the plan covers the resource at key. If the resource has expired, touches adds its deletion
+// to the plan and returns true.
 func (p *plan) touches(key resource.Key) (bool, error) {
 	if p.touched[key] != nil {
 		return true, nil
@@ -69,7 +70,7 @@ func (p *plan) touches(key resource.Key) (bool, error) {
 	return true, err
 }
 
-// linkedTo returns the effects whose new value refers to target.
+// linkedTo returns the resources in the plan that will refer to target after the command.
 func (p *plan) linkedTo(target resource.Key) []*effect {
 	if p.linked == nil {
 		p.linked = map[resource.Key][]*effect{}
@@ -111,7 +112,8 @@ func plural(kind string) string {
 	return kind + "s"
 }
 
-// checkClaims reports conflicting claims, with one failure per field and owner.
+// checkClaims records a failure if e claims a value that must be unique, such as a route's method and path, and another
+// resource already holds it. Conflicts in the same field with the same resource are combined into one failure.
 func (p *plan) checkClaims(e *effect) {
 	type clash struct{ field, owner string }
 	texts := map[clash][]string{}
@@ -137,8 +139,8 @@ func (p *plan) checkClaims(e *effect) {
 	}
 }
 
-// owner returns the name of a resource other than e that claims token after the command. If the command stores several
-// resources with the same claim, the first is the owner.
+// owner returns the name of the resource, other than e, that will hold the unique value token ([resource.Claim.Token])
+// after the command. If the command stores several resources that claim token, the first of them gets it.
 func (p *plan) owner(e *effect, token string) (string, bool) {
 	if name := p.tx.Bucket(bucketClaims).Get(claimKey(e.key, token)); name != nil {
 		key := resource.Key{Kind: e.key.Kind, Namespace: e.key.Namespace, Name: string(name)}
@@ -166,13 +168,14 @@ func (p *plan) owner(e *effect, token string) (string, bool) {
 	return "", false
 }
 
-// link enters a resource into the indexes.
+// link adds a resource to the reference, claim and expiry indexes.
 func link(tx *bolt.Tx, key resource.Key, s *stored) error {
 	return linkAll(tx, []*effect{{key: key, new: s}})
 }
 
-// linkAll adds the new value of each effect to the indexes, inserting references and claims in key order. bbolt splits
-// a leaf only on commit, so unordered inserts would keep shifting the entries of one growing leaf, in quadratic time.
+// linkAll adds the new value of each effect to the reference, claim and expiry indexes. It sorts references and claims
+// by key first. bbolt splits a leaf page only on commit, so unsorted inserts would keep shifting the entries of one
+// growing page, which takes quadratic time.
 func linkAll(tx *bolt.Tx, effects []*effect) error {
 	type entry struct{ key, value []byte }
 	var refs, claims []entry
@@ -202,7 +205,7 @@ func linkAll(tx *bolt.Tx, effects []*effect) error {
 	return put(tx.Bucket(bucketClaims), claims)
 }
 
-// unlink removes a resource from the indexes.
+// unlink removes a resource from the reference, claim and expiry indexes.
 func unlink(tx *bolt.Tx, key resource.Key, s *stored) error {
 	refs, claims := tx.Bucket(bucketRefs), tx.Bucket(bucketClaims)
 	for _, r := range s.refs {

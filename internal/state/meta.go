@@ -18,7 +18,7 @@ type meta struct {
 	format      uint64
 	index, term uint64 // last applied entry
 	clusterID   string
-	origin      string // the ID that encrypted values are bound to; "" means clusterID
+	origin      string // the cluster ID needed to decrypt secrets (see [DB.SealID]); "" means clusterID
 	taken       int64  // backups only: creation time in Unix nanoseconds
 	writer      uint64 // backups only: feature level of the release that wrote the backup
 	changes     uint64 // how many resources were changed, ever
@@ -28,12 +28,14 @@ type meta struct {
 	ids         uint64 // number of command IDs stored for deduplication
 	forgot      uint64 // log index of the newest command whose ID was evicted
 	chunkBytes  uint64
-	ahead       uint64 // offset from log indexes to versions; see [Command.Anew]
-	// history is how many transactions the history has, and historyBytes how large it is.
+	ahead       uint64 // added to a log index to get a resource version; see [Command.Anew]
+	// history is the number of transactions in the change history, and historyBytes is their size, including old
+	// resource data.
 	history, historyBytes uint64
 }
 
-// These fields are in the ignorable range, so older versions skip them.
+// Protobuf field numbers of meta.taken and meta.writer. They are above the constant ignorable, so older releases skip
+// these fields instead of rejecting the backup.
 const (
 	metaTaken  = ignorable + 1
 	metaWriter = ignorable + 2
@@ -120,8 +122,8 @@ func decodeMeta(value []byte) (meta, error) {
 // sealID returns the cluster ID that encrypted values are bound to.
 func (m *meta) sealID() string { return cmp.Or(m.origin, m.clusterID) }
 
-// rename sets the cluster ID, unless id is empty. An existing seal ID is preserved, so that encrypted values stay
-// readable.
+// rename sets the cluster ID, unless id is empty. It keeps the original cluster ID in m.origin, because that ID is
+// needed to decrypt stored secrets.
 func (m *meta) rename(id string) {
 	if id == "" || id == m.clusterID {
 		return
@@ -135,17 +137,18 @@ func (m *meta) rename(id string) {
 // version returns the resource version assigned at a log index.
 func (m *meta) version(index uint64) uint64 { return index + m.ahead }
 
-// anew implements [Command.Anew] by raising the offset from log indexes to versions. New versions are greater than
-// maxVersion, and no less than the command's Unix time in microseconds. Using the time also puts them above versions
-// that this node has never seen, from other clusters or from lost log entries.
+// anew makes resource versions jump ahead if cmd.Anew is set. It raises m.ahead until the version assigned at index
+// exceeds maxVersion and is at least cmd.Time in Unix microseconds. The timestamp puts new versions above even those
+// that this node has never seen, which other clusters or lost log entries assigned.
 func (m *meta) anew(cmd *Command, index, maxVersion uint64) {
 	if cmd.Anew {
 		m.ahead = max(m.version(index), maxVersion+1, uint64(max(cmd.Time.UnixMicro(), 0))) - index
 	}
 }
 
-// VersionOf converts a recent log index to the resource version that the entry assigns. The version is also the entry's
-// index in the history. Versions equal log indexes until a restore or a recovery; see [Command.Anew].
+// VersionOf returns the version that the log entry with the given index assigns to resources, which is also its
+// [Transaction.Index]. Versions equal log indexes until a restore or a recovery makes them jump ([Command.Anew]). The
+// result is valid only for entries since the last jump.
 func (db *DB) VersionOf(entry uint64) uint64 { return entry + db.current().ahead }
 
 // EntryOf returns the index of the log entry that assigned version, or 0 if version predates the last [Command.Anew].

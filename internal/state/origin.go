@@ -11,9 +11,9 @@ type Origin struct {
 	Author string
 	// Source is the kind of client: command, file, console, or "" for any other client of the admin API.
 	Source string
-	// Reverts is the transaction that the change undoes, or 0.
+	// Reverts is the [Transaction.Index] of the earlier change that this change undoes, or 0.
 	Reverts uint64
-	// Canary is what the change does to a canary, if anything.
+	// Canary is set if the change starts, adjusts, promotes or aborts a canary.
 	Canary CanaryEvent
 }
 
@@ -30,9 +30,9 @@ func OriginOf(ctx context.Context) Origin {
 	return o
 }
 
-// Keeps reports whether the history records a command with these operations. Canary events and changes to user
-// resources are recorded, and changes to internal kinds are not. Changes to documents are recorded only if
-// [Origin.Source] indicates a person, rather than a module or another program.
+// Keeps reports whether the history should record a command with origin o and these operations. Canary events and
+// changes to user-facing resources are recorded, and changes to [Internal] kinds are not. A command that changes only
+// documents is recorded only if o.Source is set, which excludes writes by modules and other programs.
 func (o Origin) Keeps(ops []Op) bool {
 	if o.Canary.ID != "" {
 		return true

@@ -15,10 +15,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Restore is a change that replaces all user data with a backup. The backup must already be stored as [Part] resources,
-// ordered by name, whose namespace is [Restore.ID]. All parts are deleted afterwards, including those of other backups.
-// The other kinds in clusterKinds, such as members and locks, are kept. Resources that differ from their current value
-// get the restore's version.
+// Restore is a change that replaces all user data with a backup. The backup must first be uploaded in pieces, as [Part]
+// resources; see [Restore.PutPart]. A restore deletes all uploaded pieces, even those of other backups, but keeps other
+// cluster-specific resources, such as members and locks. A restored resource gets a new version unless it is identical
+// to the one that it replaces.
 //
 // A failed restore changes nothing. The error has the code conflict if parts are missing, or validation_failed if their
 // content is invalid. Either all nodes restore or none does.
@@ -63,8 +63,8 @@ func (c *Command) restores() *Restore {
 	return c.changes[0].restore()
 }
 
-// replaces reports whether an entry restores a backup. It peeks at the first change's type to avoid decoding other
-// entries.
+// replaces reports whether a log entry restores a backup. It checks the type of the entry's first change before
+// decoding the rest, so the call is cheap for ordinary entries.
 func replaces(entry []byte) bool {
 	if len(entry) == 0 || entry[0] != formatPlain {
 		return false
@@ -87,7 +87,7 @@ func replaces(entry []byte) bool {
 	return err == nil && env.command.restores() != nil
 }
 
-// partReader reads the parts of a backup one after the other.
+// partReader reads an uploaded backup as one stream, by concatenating the [Part] resources that hold it.
 type partReader struct {
 	cursor *bolt.Cursor
 	prefix []byte
@@ -130,7 +130,7 @@ func (p *partReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// matches reads the remaining parts and reports whether the whole backup has the given hash.
+// matches reads the rest of the backup and reports whether the SHA-256 of the whole backup equals sum.
 func (p *partReader) matches(sum [sha256.Size]byte) bool {
 	_, err := io.Copy(io.Discard, p)
 	return err == nil && slices.Equal(p.sum.Sum(nil), sum[:])

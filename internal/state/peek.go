@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
 )
 
-// StoredNames lists the names of a kind's resources in a state that is not open, without modifying it. It helps
-// decide what to do with a directory that cannot be opened.
+// StoredNames returns the names of the resources of a kind by reading state.db in dir directly, without modifying it.
+// The database must not be open. Callers use it to inspect a data directory that they cannot open normally.
 func StoredNames(dir, kind string) (names []string, err error) {
 	path := filepath.Join(dir, FileName)
 	report, err := boltfile.Check(path)

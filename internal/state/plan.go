@@ -21,7 +21,7 @@ type plan struct {
 	version  uint64 // the version that changed resources get
 	now      time.Time
 	touched  map[resource.Key]*effect
-	order    []*effect // the effects, in the order in which they were first touched
+	order    []*effect // the values of touched, in insertion order
 	results  []OpResult
 	failures []failure
 	cluster  string
@@ -29,11 +29,11 @@ type plan struct {
 	linked   map[resource.Key][]*effect // maps a resource to the effects that refer to it
 }
 
-// effect is what a command does to one resource.
+// effect holds the value of one resource before and after a command.
 type effect struct {
 	key      resource.Key
 	old, new *stored              // nil if the resource does not exist
-	checked  []resource.Reference // references of the new value, with fingerprints; nil if no value is stored
+	checked  []resource.Reference // new.refs with the fingerprints seen at validation; nil without a put
 	op       int                  // index of the last operation on the resource
 }
 
@@ -46,7 +46,8 @@ type failure struct {
 
 func (e *effect) changed() bool { return !equalStored(e.old, e.new) }
 
-// newPlan plans changes. It returns only database errors; failed operations are recorded in the plan.
+// newPlan computes the effects of changes without writing them. It returns only database errors. Rejected operations
+// are recorded in the plan's failures field.
 func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time) (*plan, error) {
 	p := &plan{tx: tx, version: m.version(index), now: now, touched: map[resource.Key]*effect{}}
 	for i, c := range changes {
@@ -85,7 +86,8 @@ func (p *plan) fail(op int, key resource.Key, err error) {
 	p.failures = append(p.failures, failure{op, key, err})
 }
 
-// effect returns the resource's effect so far, creating it on first use.
+// effect returns the plan's entry for the resource at key, loading the resource on first use. An expired resource
+// starts out as deleted.
 func (p *plan) effect(key resource.Key) (*effect, error) {
 	if e, ok := p.touched[key]; ok {
 		return e, nil
@@ -151,7 +153,8 @@ func (p *plan) run(i int, c change) error {
 	return nil
 }
 
-// counted returns c with its increment applied to the stored document s, which may be nil.
+// counted returns a copy of c whose data is the document after the increment. It increments the stored document s, or
+// the initial value in c.data if s is nil.
 func (c change) counted(s *stored) (change, error) {
 	if s != nil {
 		c.data, c.expires = s.data, s.expires

@@ -17,9 +17,8 @@ type Reader struct {
 	now time.Time // resources expired by this time are hidden
 }
 
-// View calls fn with the state as it is now; changes made meanwhile are not seen. The error is
-// that of fn, or [ErrClosed]. Keep views short: never wait for the network, a script, another
-// view or a change inside of one.
+// View calls fn with a consistent, read-only view of the current state. It returns fn's error, or [ErrClosed]. fn runs
+// in a read transaction, so it must be short: it must never wait for the network, a script, another view or a write.
 func (db *DB) View(fn func(*Reader) error) error {
 	h, err := db.acquire()
 	if err != nil {
@@ -55,8 +54,8 @@ type getter interface {
 }
 
 // ViewChanges calls fn with the current state and the changes since s was last read. If resync is true, changes were
-// missed; see [Subscription.Next]. The state and the changes always match, whereas [DB.View] may see changes that
-// have not been published yet.
+// missed; see [Subscription.Next]. The view ends at exactly the same log index as the changes. A separate call of
+// [DB.View] could see changes that s has not received yet.
 func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, resync bool) error) error {
 	db.applying.Lock()
 	h, err := db.acquire()
@@ -108,8 +107,8 @@ func (r *Reader) Get(key resource.Key) (Record, bool, error) {
 	return s.record(key), true, nil
 }
 
-// Claimant reads the resource that claims token within a kind and namespace, and reports whether there is one; see
-// [resource.Claim]. The record stays valid after the view ends.
+// Claimant returns the resource of a kind and namespace that holds the unique value token ([resource.Claim.Token]), or
+// false if there is none. The record stays valid after the view ends.
 func (r *Reader) Claimant(kind, namespace, token string) (Record, bool, error) {
 	key := resource.Key{Kind: kind, Namespace: namespace}
 	name := r.tx.Bucket(bucketClaims).Get(claimKey(key, token))
@@ -126,8 +125,9 @@ func (r *Reader) List(kind, namespace string) iter.Seq2[Record, error] {
 	return r.Filter(kind, namespace, nil)
 }
 
-// Filter is like List, but skips resources that the predicate rejects. The predicate receives the raw stored value,
-// which contains the JSON, so it can reject a resource much faster than decoding would.
+// Filter is like List, but skips the resources for which the predicate returns false. The predicate receives the
+// undecoded database value, which includes the resource's JSON. Searching those bytes is much faster than decoding
+// them.
 func (r *Reader) Filter(kind, namespace string, may func(stored []byte) bool) iter.Seq2[Record, error] {
 	var prefix []byte
 	if namespace != "" {
@@ -219,9 +219,10 @@ func (r *Reader) list(ctx context.Context, kind string, prefix, startKey []byte,
 	}
 }
 
-// Level lists a directory: the names of a kind that begin with prefix, each cut at the next slash. A name appears
-// twice if it is both a resource and a directory. Subdirectories are skipped without being read. Iteration stops with
-// ctx's error if ctx is done.
+// Level treats resource names as slash-separated paths, and lists the direct children of the directory prefix. It
+// yields each name that begins with prefix, cut at the first slash after prefix. A name appears twice if it is both a
+// resource and a directory. The contents of subdirectories are not read. Iteration stops with ctx's error if ctx is
+// done.
 func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		bucket := r.tx.Bucket(bucketResources).Bucket([]byte(kind))

@@ -21,12 +21,13 @@ type Record struct {
 	// Version grows with every change. It is the index of the log entry that last changed the resource, plus an offset
 	// after [Command.Anew].
 	Version uint64
-	// Fingerprint is the fingerprint of the [resource.Object], or "".
+	// Fingerprint summarizes the part of the resource that other resources are validated against, such as a
+	// collection's schema. It is empty if there is no such part.
 	Fingerprint string
 }
 
-// Object decodes the record and sets its metadata. It fails for kinds and data of a newer
-// version of the program.
+// Object decodes the record, and sets the object's timestamps and version. It fails if a newer release wrote a kind or
+// data that this release cannot decode.
 func (r Record) Object() (resource.Object, error) {
 	kind, ok := resource.ByName(r.Key.Kind)
 	if !ok {
@@ -51,7 +52,7 @@ type stored struct {
 	expires          int64 // Unix time in milliseconds; 0 means never
 }
 
-// The fields of a stored resource.
+// Protobuf field numbers of a stored resource.
 const (
 	recCreated     protowire.Number = 1
 	recUpdated     protowire.Number = 2

@@ -63,7 +63,8 @@ func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 	return nothing[0].Err
 }
 
-// replacement builds a new state from a backup and the retained parts of the old state.
+// replacement builds the database that replaces state.db when a backup is restored. It combines the backup with the
+// cluster-specific data of the old database, such as members and locks.
 type replacement struct {
 	window  int // number of command IDs kept for deduplication
 	bounds  bounds
@@ -74,7 +75,7 @@ type replacement struct {
 	old     *bolt.DB
 	fresh   *bolt.DB
 	outcome Outcome
-	before  bool // the command was applied before
+	before  bool // the restore command is a duplicate of one already applied
 	changed uint64
 }
 
@@ -157,7 +158,8 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 	switch {
 	case in.err != nil:
 		return backup, nil, in.err
-	// Check the hash before err, because missing parts also cause a decoding error.
+	// Check the hash before err. An incomplete upload also fails to decode, but must be reported as a conflict rather
+	// than as an invalid backup.
 	case !in.matches(r.restore.Sum):
 		return backup, &resource.Error{Code: resource.Conflict, Message: "parts of the backup are missing: another one was restored at the same time"}, nil
 	case errors.As(err, &unknown):
@@ -169,7 +171,8 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 	return backup, nil, nil
 }
 
-// fill writes the new state.
+// fill writes the backup, the data kept from the old database, and the updated metadata to r.fresh. tx reads the old
+// database.
 func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	l := &loader{db: r.fresh}
 	defer l.rollback()
@@ -230,8 +233,9 @@ func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte
 	return l.add(sectionResource, join(key.Kind, key.Namespace, key.Name), value)
 }
 
-// keep copies what survives from the old state: cluster-specific resources, pending chunks, and command IDs, so that
-// a retried command is not applied twice.
+// keep copies the data that survives a restore from the old database, tx, to the new one. That data consists of
+// cluster-specific resources, the chunks of large commands not yet applied, and recent command IDs. Without the IDs, a
+// retried command could be applied twice.
 func (r *replacement) keep(l *loader, tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
 	for _, name := range clusterKinds {

@@ -30,7 +30,8 @@ const (
 	snapshotVersion = 1
 
 	maxHeader = 64 << 10
-	// maxRecord bounds a record: a maximum-size command for one resource, plus overhead.
+	// maxRecord is the maximum size of a snapshot record. It fits the largest resource that a command can store, plus
+	// encoding overhead.
 	maxRecord = MaxCommandSize + 1<<20
 )
 
@@ -40,8 +41,8 @@ const (
 	sectionResource section = 1 // key: kind 0 namespace 0 name
 	sectionID       section = 2
 	sectionChunk    section = 3
-	sectionHistory  section = 4 // since level 7
-	sectionContent  section = 5 // since level 7
+	sectionHistory  section = 4 // since feature level 7
+	sectionContent  section = 5 // since feature level 7
 )
 
 // SnapshotHeader describes a snapshot or a backup.
@@ -68,8 +69,9 @@ type Snapshot struct {
 	meta   meta
 }
 
-// BeginSnapshot takes a snapshot without copying data. It can be written while entries are being applied. On a halted
-// node it fails with a *[HaltError], because the log must retain the unapplied entries.
+// BeginSnapshot opens a snapshot without copying data. [Snapshot.Write] may then run concurrently with [DB.Apply]. If
+// the node has stopped applying entries, BeginSnapshot returns the *[HaltError]: a snapshot would let Raft discard log
+// entries that the node still has to apply.
 func (db *DB) BeginSnapshot() (*Snapshot, error) {
 	if err := db.Halted(); err != nil {
 		return nil, err
@@ -116,7 +118,7 @@ func (m *meta) header() SnapshotHeader {
 	return h
 }
 
-// Release must be called once, after the last use.
+// Release ends the snapshot's read transaction. It must be called after the last use of s.
 func (s *Snapshot) Release() {
 	if s.tx == nil {
 		return
@@ -163,7 +165,6 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 	return enc.Close()
 }
 
-// sections writes all records.
 func (s *Snapshot) sections(out *recordWriter) error {
 	if err := s.resources(out, func(string) bool { return true }); err != nil {
 		return err

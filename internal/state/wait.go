@@ -77,8 +77,9 @@ func (db *DB) Wait(ctx context.Context, index uint64) error {
 	}
 }
 
-// minAnew separates plain log indexes from versions assigned after [Command.Anew]. Log indexes never reach minAnew.
-// Versions assigned after Anew always exceed it, because they start at the Unix time in microseconds.
+// minAnew lets WaitVersion tell a log index from a resource version that has jumped ahead after a restore or a recovery
+// ([Command.Anew]). Log indexes never reach minAnew. Versions after a jump always exceed it, because they start at the
+// Unix time in microseconds.
 const minAnew = 1 << 48
 
 // WaitVersion is like [DB.Wait], but also accepts a version that [DB.VersionOf] returned on any node. It works even if
@@ -93,8 +94,8 @@ func (db *DB) WaitVersion(ctx context.Context, version uint64) error {
 	})
 }
 
-// Until blocks until condition holds. It reevaluates condition after entries are applied, including any applied while
-// condition was running.
+// Until blocks until condition returns true, calling it again whenever new log entries have been applied. An entry that
+// is applied while condition runs also triggers another call. The errors are those of [DB.Wait].
 func (db *DB) Until(ctx context.Context, condition func() bool) error {
 	for {
 		next := db.Applied() + 1

@@ -21,7 +21,7 @@ const checksumField protowire.Number = 15
 
 var errMalformed = errors.New("malformed message")
 
-// unknownError reports data that a newer version must have written.
+// unknownError reports a format, field or operation that this release does not know, presumably from a newer release.
 type unknownError struct{ what string }
 
 func (e *unknownError) Error() string { return e.what }

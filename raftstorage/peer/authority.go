@@ -42,7 +42,7 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 	template := &x509.Certificate{
 		SerialNumber:          big.NewInt(1),
 		Subject:               pkix.Name{Organization: []string{"DGate cluster"}, CommonName: cluster},
-		NotBefore:             time.Unix(0, 0).UTC(), // for machines that boot without a clock
+		NotBefore:             time.Unix(0, 0).UTC(), // valid even on a machine whose clock starts at 1970
 		NotAfter:              time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
@@ -58,7 +58,7 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 	return &authority{cert, key}, err
 }
 
-// leaf issues a certificate with a new key.
+// leaf issues a node certificate for serverID, with a newly generated key.
 func (a *authority) leaf(cluster, serverID string, now time.Time) (*tls.Certificate, error) {
 	public, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {

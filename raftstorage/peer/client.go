@@ -67,8 +67,9 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 // arrive.
 const initialMaxStreams = 100
 
-// reserve returns a connection that has capacity for a request, or a busy one on which the request will queue. The
-// error is an *Error.
+// reserve returns the connection to address, dialing if necessary, and reserves an HTTP/2 stream on it. If all streams
+// are in use, it returns the connection without a reservation, and the request waits for a stream. Errors have the type
+// *Error.
 func (c *client) reserve(ctx context.Context, address string) (*link, error) {
 	for {
 		l := c.link(address)
@@ -125,7 +126,8 @@ func (c *client) drop(address string, l *link) {
 	}
 }
 
-// renew makes new requests use new connections. Existing ones close after their last request.
+// renew empties the connection pool, so that later requests dial again with the current credentials. Each old
+// connection closes once its requests have finished.
 func (c *client) renew() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -158,7 +160,7 @@ func (c *client) close() {
 			if l.conn != nil {
 				l.conn.Close() //nolint:errcheck // best effort
 			}
-		default: // the port's context aborts the dial
+		default: // the dial is still in progress; Port.Close aborts it by canceling the port's context
 		}
 	}
 	clear(c.conns)

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// conn is a connection tracked by its port. It hides the methods of *tls.Conn, because net/http requires the ALPN
-// protocol "h2" for HTTP/2 on a connection that it recognizes as TLS.
+// conn is a connection tracked by its Port. It embeds net.Conn rather than *tls.Conn, so that net/http does not
+// recognize it as TLS. Otherwise net/http would use HTTP/2 only with the ALPN protocol "h2", and not with
+// [RPCProtocol].
 type conn struct {
 	net.Conn // the TLS connection once the handshake is done
 
@@ -42,7 +43,7 @@ func (c *conn) Close() error {
 type steady struct {
 	*conn
 	stall time.Duration
-	serve bool // this side serves requests
+	serve bool // true for an inbound connection, on which this node receives raft requests
 
 	mu      sync.Mutex
 	write   time.Time // the write deadline set by raft
@@ -53,9 +54,9 @@ func newSteady(c *conn, stall time.Duration, serve bool) *steady {
 	return &steady{conn: c, stall: stall, serve: serve}
 }
 
-// Read applies the stall timeout while the serving side is in the middle of a request. A request lasts from its first
-// byte until the response is written, because raft handles one request at a time. The dialing side uses raft's own
-// deadline instead.
+// Read implements net.Conn. On an inbound connection, it waits indefinitely for a request to begin, but at most s.stall
+// for each further read. Raft handles one request at a time, so the next Write marks the end of the request. On an
+// outbound connection, only raft's own deadline applies.
 func (s *steady) Read(b []byte) (int, error) {
 	if s.serve {
 		s.mu.Lock()
@@ -74,7 +75,7 @@ func (s *steady) Read(b []byte) (int, error) {
 	return n, ended(err)
 }
 
-// Write applies the stall timeout, or raft's deadline if that is sooner.
+// Write implements net.Conn. It times out after s.stall, or at the deadline that raft has set if that is sooner.
 func (s *steady) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	s.partial = false

@@ -27,7 +27,7 @@ type Credentials struct {
 	mu      sync.Mutex
 	trust   *trust // nil until UseSecrets or UseFiles
 	leaf    *tls.Certificate
-	made    time.Time  // when leaf was made, if we signed it
+	made    time.Time  // when signer issued leaf; unused if the credentials come from files
 	signer  *authority // nil if the credentials come from files
 	files   *files     // nil if the credentials come from secrets
 	problem error
@@ -84,7 +84,8 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	return nil
 }
 
-// serve subscribes p to changes of the trusted CAs, or unsubscribes it if the flag is false.
+// serve adds p to the ports that are notified when the credentials change, or removes p if the second argument is
+// false.
 func (c *Credentials) serve(p *Port, is bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -97,14 +98,16 @@ func (c *Credentials) serve(p *Port, is bool) {
 	}
 }
 
-// holds reports whether v, which passed an earlier handshake, is still trusted by the current credentials.
+// holds reports whether the current credentials still trust the peer v. They may have changed since v's handshake
+// began.
 func (c *Credentials) holds(v verified) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.trust.holds(v)
 }
 
-// tell makes each port recheck its connections against t, in the background. The caller holds c.mu.
+// tell notifies each port, in the background, that the credentials have changed, so that it disconnects the peers that
+// t does not trust. The caller holds c.mu.
 func (c *Credentials) tell(t *trust) {
 	for p := range c.ports {
 		p.start(func() { p.recheck(t) })
@@ -121,7 +124,8 @@ func (c *Credentials) check() error {
 	return nil
 }
 
-// present returns the trust rules and certificate for a new handshake, renewing or reloading them if due.
+// present returns the rules for verifying the peer, and this node's certificate, for a new handshake. It first reloads
+// changed PKI files, or renews a secret-derived certificate that is due.
 func (c *Credentials) present() (*trust, *tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,8 +146,9 @@ func (c *Credentials) present() (*trust, *tls.Certificate, error) {
 	return c.trust, c.leaf, nil
 }
 
-// config returns the TLS configuration for one handshake. Both sides verify the certificate in VerifyConnection, to
-// extract the peer's identity and to return errors that name the option to check.
+// config returns the TLS configuration for one handshake. peerIs is the key usage that the peer's certificate must
+// allow, and *who receives the peer's identity. VerifyConnection replaces the standard verification on both sides, to
+// extract that identity and to return errors that name the configuration option to check.
 func (c *Credentials) config(peerIs x509.ExtKeyUsage, protocols []string, who *verified) (*tls.Config, error) {
 	t, leaf, err := c.present()
 	if err != nil {

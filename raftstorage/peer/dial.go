@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// dial connects to another port. The error is an *Error.
+// dial connects to another node's cluster port. l is the raft stream layer that owns the connection, or nil for RPC.
+// Errors have the type *Error.
 func (p *Port) dial(ctx context.Context, address, protocol string, l *layer) (*conn, error) {
 	c, err := p.connect(ctx, address, protocol, l)
 	if err != nil {
@@ -53,7 +54,8 @@ func (p *Port) connect(ctx context.Context, address, protocol string, l *layer) 
 	return c, nil
 }
 
-// greet performs the handshake and reads the peer's status byte.
+// greet performs the client's side of the TLS handshake, then reads the status byte with which the server accepts or
+// rejects the connection.
 func (c *conn) greet(ctx context.Context, secure *tls.Conn) error {
 	if err := secure.HandshakeContext(ctx); err != nil {
 		return err

@@ -19,7 +19,7 @@ type Error struct {
 	Err error
 }
 
-// Error names the address.
+// Error returns the peer's address and the cause.
 func (e *Error) Error() string { return fmt.Sprintf("peer %s: %v", e.Address, e.Err) }
 
 // Unwrap gives the cause.
@@ -63,7 +63,7 @@ func errChanged() error {
 func (r *refusal) Error() string { return r.text }
 func (r *refusal) Unwrap() error { return r.err }
 
-// classifyInbound classifies a failed inbound handshake.
+// classifyInbound converts the error of an inbound handshake to a reason and an explanation for the log.
 func classifyInbound(err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
@@ -89,7 +89,8 @@ func classifyInbound(err error) *refusal {
 	return &refusal{reasonOther, text, err}
 }
 
-// classifyOutbound classifies a failed outbound handshake.
+// classifyOutbound adds the likely cause to the error of an outbound handshake. It returns unrecognized errors
+// unchanged.
 func classifyOutbound(err error) error {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r

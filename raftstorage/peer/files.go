@@ -20,10 +20,10 @@ const filesCheck = time.Second
 // CA signs for server and client authentication grants membership, so either dedicate the CA to the cluster or set
 // VerifyName.
 //
-// These certificates need not name a server; a peer's ID is then taken from [ServerIDHeader]. A certificate with the
-// URI "dgate://<cluster>/node/<server id>" is bound to that ID.
+// A certificate with the URI "dgate://<cluster>/node/<server id>" determines the peer's server ID. Without such a URI,
+// the ID is taken from the request header [ServerIDHeader].
 type Files struct {
-	// CA contains the certificates of the CAs that sign member certificates.
+	// CA is the file with the certificates of the CAs that sign member certificates.
 	CA string
 	// Cert is the file with this node's certificate, followed by any intermediates. Key is the file with its private
 	// key.
@@ -68,7 +68,8 @@ func (c *Credentials) UseFiles(f Files) error {
 	return nil
 }
 
-// reread reloads changed files if they are valid. The caller holds c.mu.
+// reread reloads the CA, certificate and key files if they have changed. If the new files are invalid, it logs the
+// error and keeps the previous credentials. The caller holds c.mu.
 func (c *Credentials) reread(now time.Time) {
 	since := now.Sub(c.files.checked)
 	if since >= 0 && since < filesCheck {

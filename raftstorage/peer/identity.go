@@ -16,7 +16,7 @@ import (
 type Identity struct {
 	// Cluster is the peer's cluster name, which always equals this node's.
 	Cluster string
-	// ServerID is the id of the peer. With a custom PKI, whose certificates need not name servers, it is taken from the
+	// ServerID is the peer's server ID. If a certificate from a custom PKI contains no ID, it is taken from the request
 	// header [ServerIDHeader].
 	ServerID string
 	// Edge is always false.
@@ -43,7 +43,7 @@ type trust struct {
 	cluster string
 	members *x509.CertPool
 	roots   map[string]bool // the DER encodings of the CA certificates in members
-	own     bool            // a custom PKI, whose certificates need not name the cluster
+	own     bool            // true for a custom PKI, whose certificates need not contain the cluster name
 	name    string          // custom PKI only: the DNS name or URI that certificates must have
 }
 
@@ -60,7 +60,8 @@ type verified struct {
 	leaf  *x509.Certificate
 }
 
-// holds reports whether v, which passed an earlier handshake, also satisfies the CAs and required name of t.
+// holds reports whether t trusts the already authenticated peer v: one of v's root CAs must be in t.roots, and v's
+// certificate must match t.name, if set.
 func (t *trust) holds(v verified) bool {
 	return slices.ContainsFunc(v.roots, func(root string) bool { return t.roots[root] }) && t.checkName(v.leaf) == nil
 }

@@ -19,8 +19,8 @@ type Options struct {
 	// Advertise is the address that other nodes dial, as host:port; raft sends it to them. Default: where the port
 	// listens.
 	Advertise string
-	// Handler serves RPCs; [From] returns the caller. Closing the port cancels the contexts of running requests.
-	// Default: respond 404.
+	// Handler serves RPCs, and can call [From] to identify the sending node. Closing the port cancels the contexts of
+	// running requests. Default: respond 404.
 	Handler http.Handler
 	// Logger returns the logger; it is called for every message. Default: no logging.
 	Logger func() *zap.Logger
@@ -178,7 +178,7 @@ func (p *Port) Close() error {
 func (p *Port) recheck(t *trust) {
 	p.client.renew()
 	p.closeConns(func(c *conn) bool {
-		// Skip outbound RPC connections, which renew closes after their last request.
+		// Skip outbound RPC connections. p.client.renew has arranged to close them once their requests finish.
 		ours := !c.counted && c.layer == nil
 		return c.settled && !ours && !t.holds(c.peer)
 	})
@@ -223,7 +223,8 @@ func (p *Port) acceptLoop() {
 	}
 }
 
-// admit checks the limits for a new inbound connection and counts it.
+// admit registers a new inbound connection before its handshake. It fails if the port is closed, too many handshakes
+// are in progress, or the remote IP address has too many connections.
 func (p *Port) admit(raw net.Conn) (*conn, error) {
 	c := &conn{port: p, raw: raw, Conn: raw}
 	if from, err := netip.ParseAddrPort(raw.RemoteAddr().String()); err == nil {
@@ -307,8 +308,8 @@ const (
 	answerAbsent  answer = 'A' // this protocol is not being served
 )
 
-// settle checks the per-protocol limit after a handshake and counts the connection. It returns the status byte to send,
-// and a function that hands the connection to raft or the RPC server.
+// settle registers an inbound connection whose handshake has succeeded, unless that would exceed MaxRaft or MaxRPC. It
+// returns the status byte to send to the client, and a function that hands the connection to raft or the RPC server.
 func (p *Port) settle(c *conn) (answer, func(net.Conn) bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

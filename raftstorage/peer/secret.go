@@ -30,7 +30,8 @@ const (
 	argonThreads = 4
 )
 
-// Secret is what the members of a cluster share. It prints as "**redacted**".
+// Secret is the shared key or passphrase with which cluster members authenticate each other. It prints as
+// "**redacted**".
 type Secret struct {
 	text string // the secret as configured
 	key  []byte // nil for a passphrase
@@ -44,8 +45,8 @@ func NewSecret() *Secret {
 	key := make([]byte, secretSize)
 	for {
 		rand.Read(key) //nolint:errcheck // never fails, by contract
-		// About one encoded key in a thousand lacks a character class, such as digits, and would parse as a passphrase.
-		// Such a key is discarded.
+		// ParseSecret recognizes base64 only if it has digits and letters of both cases. About one random key in a
+		// thousand does not, and would be read as a passphrase. In that case, generate another key.
 		if s, err := ParseSecret(base64.RawURLEncoding.EncodeToString(key)); err == nil && bytes.Equal(s.key, key) {
 			return s
 		}
@@ -107,7 +108,7 @@ func decodeBase64(text string) ([]byte, error) {
 	return base64.RawStdEncoding.DecodeString(text)
 }
 
-// Text is the secret as [ParseSecret] reads it, for a file or a token. It is not redacted.
+// Text returns the unredacted secret in the form that [ParseSecret] accepts, for use in a file or a join token.
 func (s *Secret) Text() string { return s.text }
 
 // Derive returns the key for one purpose in one cluster, by HKDF-SHA256. The label names the purpose, such as
@@ -120,7 +121,8 @@ func (s *Secret) Derive(cluster, label string) [32]byte {
 	return [32]byte(key) // panics if key is nil, rather than returning a predictable key
 }
 
-// root returns the input key material for a cluster.
+// root returns the HKDF input key: the decoded key, or else the passphrase stretched with Argon2id and salted with the
+// cluster name.
 func (s *Secret) root(cluster string) []byte {
 	if s.key != nil {
 		return s.key

@@ -37,8 +37,8 @@ func http2Config(stall time.Duration) *http.HTTP2Config {
 	}
 }
 
-// onlyHTTP2 selects HTTP/2 with prior knowledge. To net/http the connections are unencrypted, because we do TLS
-// ourselves with our own ALPN protocols.
+// onlyHTTP2 selects unencrypted HTTP/2 with prior knowledge (h2c). The traffic is still encrypted: this package
+// performs the TLS handshake itself, to negotiate its own ALPN protocols, and passes net/http the decrypted stream.
 func onlyHTTP2() *http.Protocols {
 	p := new(http.Protocols)
 	p.SetUnencryptedHTTP2(true)

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// tokenPrefix is what tokens begin with; the digit is the version of the format.
+// tokenPrefix starts every join token. Its digit is the version of the token format.
 const tokenPrefix = "dgate1"
 
 // Token holds everything that a node needs to join a cluster. Its text form is a single string:
@@ -23,7 +23,7 @@ type Token struct {
 	Addresses []string
 }
 
-// ParseToken reads a token. The error does not repeat the secret in it.
+// ParseToken parses a join token. Its errors do not include the token's secret.
 func ParseToken(text string) (Token, error) {
 	text = strings.TrimSpace(text)
 	prefix, rest, _ := strings.Cut(text, ":")
@@ -60,7 +60,7 @@ func ParseToken(text string) (Token, error) {
 	return t, nil
 }
 
-// String is the token as [ParseToken] reads it. It is not redacted.
+// String returns the token in the form that [ParseToken] accepts, including the unredacted secret.
 func (t Token) String() string {
 	return strings.Join(slices.Concat(
 		[]string{tokenPrefix, url.QueryEscape(t.Cluster), url.QueryEscape(t.Secret)},

@@ -12,7 +12,7 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// The esbuild namespaces of modules.
+// esbuild namespaces. resolve assigns one to each import, and the namespace selects the function that loads the module.
 const (
 	nsUser    = "module"  // user modules
 	nsHost    = "host"    // host modules loaded with import
@@ -32,10 +32,10 @@ type bundler struct {
 	entry  Source
 	async  bool // a module uses top-level await
 	whole  bool // keep all exports of the entry module
-	absent bool // whether unresolved imports become modules that throw; see notFound
+	absent bool // resolve missing import() and require() targets to modules that throw; see notFound
 	tsx    bool // parse TypeScript with JSX, which rules out <T>x casts
 
-	// esbuild resolves and loads modules concurrently.
+	// esbuild resolves and loads modules concurrently, so stubbed is atomic and mu guards the maps below.
 	stubbed  atomic.Bool
 	mu       sync.Mutex
 	imported map[string]bool
@@ -119,7 +119,7 @@ func (b *bundler) options() api.BuildOptions {
 			"decorators":      false,
 			"using":           false,
 
-			"exponent-operator":   false, // see guardBigInts
+			"exponent-operator":   false, // turns ** into calls of __pow, to which guardBigInts adds a size check
 			"optional-chain":      false, // goja corrupts its stack when f?.(...args) skips the call
 			"regexp-set-notation": true,
 		},
@@ -156,8 +156,9 @@ func (b *bundler) entryCode() string {
 }
 
 // declared returns code that passes the entry module's unexported hooks to the runtime. The code is appended to the
-// entry module. It uses neither import nor export, so it does not change the module's format. Hook names that do not
-// occur in the source are omitted, because mentioning them would make esbuild rename variables of the same name.
+// entry module. It contains no import or export, which would make esbuild treat a CommonJS module as an ES module. A
+// hook name that does not occur in the entry module is omitted: esbuild would take it for a global, and rename other
+// modules' variables of that name.
 func (b *bundler) declared(entry *loaded) string {
 	text := string(entry.script)
 	var s strings.Builder
@@ -218,7 +219,7 @@ const (
 	noRuntime  = `module %q not found; it is the JSX runtime. Choose another with /** @jsxImportSource preact */, or a factory with /** @jsx h */`
 )
 
-// reserved reports whether a name is one that user modules cannot shadow.
+// reserved reports whether name is reserved for DGate's built-in modules, so that a user module cannot shadow it.
 func reserved(name string) bool { return name == "dgate" || strings.HasPrefix(name, "dgate/") }
 
 func (b *bundler) has(name string) bool {

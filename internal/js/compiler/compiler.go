@@ -44,16 +44,18 @@ type Script struct {
 	SuperCalls []string
 	// Imported is the set of modules that the entry module imports, directly or indirectly.
 	Imported map[string]bool
-	// These flags tell the runtime which features to set up. A flag may be true even if the script never uses the
-	// feature.
+	// UsesHost, UsesRegex and UsesTranslatedRegex tell the runtime to prepare for, respectively, imports of host
+	// modules, regular expression literals, and literals that were rewritten for goja. A flag may be true even if the
+	// code in question never runs.
 	UsesHost, UsesRegex, UsesTranslatedRegex bool
 	// UsesBigInt reports whether there is a BigInt literal.
 	UsesBigInt bool
-	// These flags tell the runtime which operators need a size check. See guardBigInts and guardConcatenation.
+	// UsesShift, UsesPow and UsesConcat report whether the compiler inserted size checks for bit shifts, exponentiation
+	// and string concatenation. The runtime must supply those checks; see guardBigInts and guardConcatenation.
 	UsesShift, UsesPow, UsesConcat bool
 	// Stubbed reports whether an import was replaced with a stub.
 	Stubbed bool
-	// SelfContained reports whether the entry imports nothing but host modules.
+	// SelfContained reports whether the entry module imports only modules that the runtime provides ([Options.Host]).
 	SelfContained bool
 
 	// ESModule is false if the entry is a CommonJS module or a plain script.

@@ -14,9 +14,9 @@ import (
 // that checks the length of a concatenated string and returns the string.
 const concatParam = runtimeParam + "concat"
 
-// shortLiteral is the maximum length of a string literal that can be appended without a check. Appending such a literal
-// adds no more bytes to the string than goja allocates for the new rope node, so the heap limit already accounts for
-// the growth.
+// shortLiteral is the maximum length of a string literal that can be appended without a length check. goja allocates at
+// least this many bytes to record a lazy concatenation. Memory use therefore keeps pace with the string's length, and
+// the heap limit catches runaway growth.
 const shortLiteral = 64
 
 // guardConcatenation wraps + and += expressions in a call of the length check named by concatParam. It reports whether

@@ -81,8 +81,8 @@ func (b *bundler) errors(msgs []api.Message) error {
 	return errors.Join(errs...)
 }
 
-// clamp returns the 1-based position of l, limited to the end of the module's source. This is needed because esbuild
-// reports an unexpected end of file inside the code that loadUser appends.
+// clamp returns the 1-based position of l, limited to the end of the named module's source. loadUser appends generated
+// code to the source, so esbuild can report "unexpected end of file" on a line that the author's file does not have.
 func (b *bundler) clamp(name string, l *api.Location) (line, column int) {
 	lines := strings.Split(string(b.byName[name].Code), "\n")
 	if l.Line > len(lines) {

@@ -150,9 +150,10 @@ func (g *globals) locate(m mention) (Reference, bool) {
 	return Reference{strings.Clone(m.name), p.Filename, p.Line, p.Column}, g.files[p.Filename] != ""
 }
 
-// unguarded returns the first use of each missing global that is not guarded by a feature test, such as typeof x. A
-// test for x guards every use of x in the same file, because the test's result may be stored in a variable. Within a
-// branch that depends on the test, all other globals count as guarded too.
+// unguarded returns the first use of each undefined global, up to limit, skipping uses that a feature test guards. A
+// test such as typeof x, where x is undefined, guards two things. It guards every use of x in the same file, because
+// the result may be stored in a variable. It also guards every other global in a branch whose condition contains the
+// test.
 func (g *globals) unguarded(limit int) (found []Reference) {
 	tested := map[Reference]bool{}
 	var tests []file.Idx
@@ -183,7 +184,7 @@ func (g *globals) unguarded(limit int) (found []Reference) {
 		if i, _ := slices.BinarySearch(tests, m.at); i > 0 && m.at < guardedUntil[i-1] {
 			continue
 		}
-		g.known[m.name] = true // one warning is enough
+		g.known[m.name] = true // skip later uses, so that each global is reported once
 		if found = append(found, r); len(found) == limit {
 			break
 		}

@@ -20,7 +20,8 @@ type Unexported struct {
 	Foreign bool
 	// Used is true if other code calls the variable or passes its value on.
 	Used bool
-	// Bundled is true if package npm added an export for the variable, to protect it from tree shaking.
+	// Bundled is true if the bundler in internal/js/npm, not the author, exported the variable. It does so to keep tree
+	// shaking from removing a possible hook.
 	Bundled bool
 }
 
@@ -29,8 +30,8 @@ type Unexported struct {
 type Helper struct {
 	// Position is where the class or object is defined. It is empty for a definition in a third-party package.
 	Position string
-	// InLiteral is true if a separate object literal defines a method of this name without calling it. That method may
-	// be the real hook.
+	// InLiteral is true if some other object literal also defines a method with the hook's name, and does not call it.
+	// That other method may be the real hook.
 	InLiteral bool
 }
 
@@ -97,15 +98,15 @@ func (f *hookFinder) isOwn(at file.Idx) bool {
 	if name != f.own || !f.original.mapped {
 		return name == f.own
 	}
-	// The entry module is itself a bundle, and f.own is the last file in that bundle. This is normally the author's
-	// entry file. But an entry file with only re-exports leaves no code in the bundle, and f.own is then an imported
-	// file, so compare with the original file's name as well.
+	// The entry module was itself bundled from several files, and f.own names the last of them. Normally that is the
+	// author's entry file. However, an entry file that only re-exports contributes no code, and f.own then names an
+	// imported file. To detect this, also compare name with the entry file embedded in the source map, f.original.file.
 	return !strings.Contains(name, packagesDir) && (f.original.file == "" || path.Base(name) == path.Base(f.original.file))
 }
 
-// helper reports whether a class or object calls its own method of the given name. It reports false if the author's
-// code also defines a method of that name in another class or by assignment, and does not call it there: that
-// definition may be the real hook.
+// helper reports whether the method with the given hook name looks like an internal helper, because its own class or
+// object calls it. ok is false if the author's code has another definition that may be the real hook: a class method or
+// assigned member of the same name that its owner does not call.
 func (f *hookFinder) helper(name string) (h Helper, ok bool) {
 	reads := slices.Sorted(slices.Values(f.selfReads[name]))
 	for _, owner := range f.owners[name] {

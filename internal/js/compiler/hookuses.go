@@ -10,7 +10,7 @@ import (
 	"github.com/dop251/goja/unistring"
 )
 
-// span is a range of the bundle.
+// span is the half-open range [from, to) of positions in the bundled code.
 type span struct{ from, to file.Idx }
 
 func spanOf(n ast.Node) span { return span{n.Idx0(), n.Idx1()} }
@@ -23,9 +23,9 @@ type hookFinder struct {
 	*tree
 	hooks []string
 
-	exported, declared map[string]ast.Expression // the objects that the bundle passes to the runtime
+	exported, declared map[string]ast.Expression // members of __dgate__.exported and __dgate__.declared, by name
 	own                string                    // name of the entry module's source file
-	generated          span                      // the latest range of generated code; names in it are ignored
+	generated          span                      // the generated code visited last; hook names inside it are ignored
 	ignored            map[ast.Expression]bool   // references that do not count as uses, as in typeof x
 
 	definitions map[string][]span // where each variable or global is defined
@@ -33,10 +33,10 @@ type hookFinder struct {
 	imports     map[string][]file.Idx // positions of x.name, the form that esbuild gives to CommonJS imports
 
 	classes   []span                    // the classes that enclose the current node
-	owners    map[string][]span         // by member name, the classes and objects that define it
-	literals  map[span]bool             // the owners that are object literals
+	owners    map[string][]span         // maps a member name to the classes and objects that define the member
+	literals  map[span]bool             // which spans in owners are object literals
 	selfReads map[string][]file.Idx     // positions of this.name expressions, by name
-	assigned  map[unistring.String]span // by member name, the latest assignment to it
+	assigned  map[unistring.String]span // maps a member name to the last assignment to that member so far
 	objects   map[unistring.String]span // the object literal that a variable holds
 }
 
@@ -99,7 +99,7 @@ func (f *hookFinder) visit(node any) {
 		}
 	case *ast.AssignExpression:
 		f.assignment(n)
-	case *ast.UnaryExpression: // such as typeof
+	case *ast.UnaryExpression: // an operand, as in typeof hook or !hook, does not count as a use
 		f.ignore(n.Operand)
 	case *ast.IfStatement:
 		f.ignore(n.Test)
@@ -146,7 +146,8 @@ func (f *hookFinder) read(n *ast.DotExpression) {
 	case !self:
 		f.use(f.imports, &n.Identifier, n)
 	case !f.assigned[name].has(n.Identifier.Idx):
-		// This case excludes reads within an assignment to the same member, such as this.hook = this.hook.bind(this).
+		// The object reads its own member. The condition above skips a read that only serves to reassign the member, as
+		// in this.hook = this.hook.bind(this).
 		f.use(f.selfReads, &n.Identifier, n)
 	}
 }

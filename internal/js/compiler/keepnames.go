@@ -17,8 +17,8 @@ import (
 // Only the first of these calls is needed, because JavaScript infers the names of b and C. A call costs time whenever
 // its function is created, so keepNames removes the redundant calls. If none remains, it also removes __name itself.
 
-// nameHelpers holds the __name functions of a program. There can be several, because a module may itself be an esbuild
-// bundle.
+// nameHelpers holds a program's __name functions, which esbuild generates to set the name property of functions and
+// classes. There can be several (__name, __name2, ...), because a module may itself be an esbuild bundle.
 type nameHelpers map[unistring.String]*nameHelper
 
 type nameHelper struct {
@@ -82,7 +82,7 @@ func keepNames(program *ast.Program, code string) {
 	}
 }
 
-// isNameHelper reports whether a function is the one that esbuild writes:
+// isNameHelper reports whether e is esbuild's definition of __name:
 //
 //	(target, value) => __defProp(target, "name", { value, configurable: true })
 func isNameHelper(e ast.Expression) bool {
@@ -115,7 +115,8 @@ func (n nameHelpers) unwrap(e ast.Expression) ast.Expression {
 	return e
 }
 
-// dropInferred removes the __name call from e if JavaScript's name inference gives the function or class the same name.
+// dropInferred returns e without its __name call if the call is redundant. e is being assigned to the variable or
+// property called name, and JavaScript gives that name to an anonymous function or class automatically.
 func (n nameHelpers) dropInferred(e ast.Expression, name unistring.String) ast.Expression {
 	if f, called, ok := n.call(e); ok && called == name && isAnonymous(f) {
 		return f
@@ -165,7 +166,8 @@ func (n nameHelpers) inline(e ast.Expression) ast.Expression {
 	return e
 }
 
-// isAnonymous reports whether an expression is a function that is subject to name inference.
+// isAnonymous reports whether e is an arrow function or an unnamed function expression. JavaScript names such a
+// function after the variable or property that it is assigned to.
 func isAnonymous(e ast.Expression) bool {
 	switch f := e.(type) {
 	case *ast.ArrowFunctionLiteral:

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
 )
 
-// MaxFindings bounds the findings of each kind in one module.
+// MaxFindings limits the length of each list in [Findings].
 const MaxFindings = 10
 
 // Findings are probable bugs in code that compiles. Third-party packages are not checked.

@@ -47,8 +47,8 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: loader}, nil
 }
 
-// loadHost generates an ES module for a host module. Each export is a constant that esbuild drops if it is unused, so
-// only the exports that a script names are created.
+// loadHost generates an ES module that wraps a module provided by the runtime. Each export is a call marked as pure,
+// which esbuild drops if the export is unused. The runtime therefore creates only the exports that the script uses.
 func (b *bundler) loadHost(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	var s strings.Builder
 	hasDefault := false

@@ -21,8 +21,9 @@ type importSite struct{ file, text string }
 func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	message := b.notFoundMessage(args.Path, args.Importer)
 	call := args.Kind == api.ResolveJSDynamicImport || args.Kind == api.ResolveJSRequireCall
-	// A file path can safely fall through to esbuild's own resolver, which reads no files if args.ResolveDir is empty.
-	// URLs must be rejected here, because that resolver would accept them, including data: URLs.
+	// Returning an empty result, as the end of this function does, hands the import to esbuild's own resolver. That is
+	// safe for a file path, because the resolver reads no files if args.ResolveDir is empty. But the resolver would
+	// accept URLs, including data: URLs, so they must be rejected here.
 	url := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
 	switch {
 	case !call || url || reserved(args.Path) || args.ResolveDir != "":

@@ -12,8 +12,8 @@ const (
 	maxChain   = 10000     // operators, calls, members or commas in one expression
 	maxArrows  = 200       // a => b => c => …, or class extends class extends …
 	maxDeep    = 20000     // operators, arrows and else branches, summed over all open brackets
-	maxSquares = 100000000 // sum of the squared chain lengths; takes about a second to parse
-	maxCubes   = 500000000 // sum of the cubed lengths of arrow chains; takes about a second to parse
+	maxSquares = 100000000 // sum of length² over all operator chains; at the limit, parsing takes about a second
+	maxCubes   = 500000000 // sum of length³ over all arrow chains; at the limit, parsing takes about a second
 	maxForks   = 16        // alternative tokenizations, caused by slashes that may be a division or a regular expression
 	maxGroups  = 200       // nested groups in a regular expression
 )
@@ -51,7 +51,8 @@ type frame struct {
 	cases    int // case clauses of a switch
 }
 
-// branch is one possible tokenization of a source, with its counters.
+// branch is one possible tokenization of a source. There are several if a slash could be either a division or a regular
+// expression. deep, squares and cubes are the running totals that maxDeep, maxSquares and maxCubes limit.
 type branch struct {
 	*scanner
 	frames  []frame
@@ -171,8 +172,8 @@ func (r *branch) count(p previousToken) {
 	}
 }
 
-// open pushes a frame for an opening bracket or a template's "${". In the middle of a template, the same token also
-// closes the previous substitution.
+// open pushes a frame for an opening bracket or a template's "${". The text between two substitutions, "}...${", is a
+// single token, so in that case open first pops the frame of the previous substitution.
 func (r *branch) open(p previousToken) {
 	c := r.src[r.pos-1]
 	if r.last == '}' {

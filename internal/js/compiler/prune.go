@@ -35,7 +35,7 @@ var (
 // usage records how a bundle uses each identifier, ignoring scopes.
 type usage struct {
 	whole, partial map[string]int     // uses of each name on its own (whole) and as name.member (partial)
-	members        map[[2]string]bool // each object.member, and whether it is called
+	members        map[[2]string]bool // has a key {object, member} per access; true if the member is called
 	thisFree       map[string]bool    // the top-level functions that do not use the this keyword
 	calls          []int              // offsets of the top-level calls of __export and __name
 }
@@ -108,8 +108,9 @@ func (in *enclosing) follow(s *scanner, thisFree map[string]bool) {
 	in.previous = text
 }
 
-// pruneNamespaces blanks out the lines whose only effect is to keep unused code in a bundle. Source positions do not
-// change.
+// pruneNamespaces removes the unused members of __export calls, and unneeded __name calls, from code, which is an
+// esbuild bundle. Both would prevent tree shaking. The lines are overwritten with spaces, so the source map stays
+// valid.
 func pruneNamespaces(code string) string {
 	if !strings.Contains(code, exportHelper) {
 		return code

@@ -5,7 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// slash reads a division or a regular expression.
+// slash reads a token that starts with "/": a division operator or a regular expression. If it could be either and the
+// choice affects later tokens, slash sets s.fork to a scanner that made the other choice.
 func (s *scanner) slash() {
 	end, risky := regexEnd(s.src[s.pos:])
 	divide := s.operand

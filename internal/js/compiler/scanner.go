@@ -61,7 +61,7 @@ type scanner struct {
 	control   []bool // for each open bracket, whether it is the ( of if, while, for or with
 	tmpl      []bool // for each open bracket, whether it is the ${ of a template
 
-	fork *scanner // at an ambiguous slash, the scanner for the other reading
+	fork *scanner // set if a slash may be a division or a regular expression: a copy that made the other choice
 }
 
 func (s *scanner) clone() *scanner {

@@ -19,7 +19,7 @@ const (
 	JavaScript
 )
 
-// String returns the name of the language as module resources spell it.
+// String returns "javascript" or "typescript", the values used in a module resource.
 func (l Lang) String() string {
 	if l == JavaScript {
 		return "javascript"

@@ -27,9 +27,9 @@ func fixSourceMap(data []byte, rename func(string) string) ([]byte, error) {
 	return json.Marshal(m)
 }
 
-// dropRepeats removes the trailing segments of each line that map to the same source position as the preceding segment.
-// This saves memory, because goja keeps 24 bytes per segment. Repeats are common: packages are stored with one position
-// per line, and esbuild copies that position to every token.
+// dropRepeats shortens the mappings of a source map. At the end of each line, it removes the segments that repeat the
+// source position of the segment before them. This saves memory, because goja keeps 24 bytes per segment. Repeats are
+// common: the source map of a bundled npm package has one position per line, which esbuild copies to every token.
 func dropRepeats(mappings string) string {
 	lines := strings.Split(mappings, ";")
 	for i, line := range lines {

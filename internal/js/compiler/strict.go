@@ -41,7 +41,7 @@ func makeStrict(program *ast.Program, code string) error {
 	return nil
 }
 
-// sloppyName is the variable that holds the sloppy-mode methods.
+// sloppyName names the generated array that holds the wrappers of non-strict ("sloppy mode") modules.
 const sloppyName = runtimeParam + "sloppy"
 
 // bundleFunctions returns the two functions that enclose a bundle: the wrapper that this package adds, and esbuild's

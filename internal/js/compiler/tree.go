@@ -32,7 +32,7 @@ func (out *bundleOutput) parse() (*tree, error) {
 	return &tree{program, out, text}, err
 }
 
-// position returns the source position of an offset.
+// position maps an offset in the bundle to a position in the original source file.
 func (t *tree) position(at file.Idx) file.Position {
 	p := t.File.Position(int(at) - t.File.Base())
 	if name, err := url.PathUnescape(p.Filename); err == nil && t.files[name] != "" { // goja escapes the file name like a URL
@@ -51,7 +51,7 @@ func (t *tree) editable(at file.Idx) string {
 	return p.String()
 }
 
-// original describes the file from which the entry module was bundled.
+// original describes the input files of an entry module that was already a bundle when this package received it.
 type original struct {
 	mapped     bool     // the module has a source map
 	file       string   // name of the source file embedded in the source map, if there is exactly one
@@ -94,7 +94,8 @@ func (o *original) inPackage(line int) bool {
 	return i > 0 && o.sections[i-1].inPackage
 }
 
-// unexportedHooks returns the hooks that package npm has added to the exports of a file.
+// unexportedHooks returns the hooks that a source file declares without exporting them. Package npm adds exports for
+// these when it bundles the file. The result is nil if text fails [Precheck].
 func unexportedHooks(name, text string) []string {
 	if Precheck(Source{Code: []byte(text)}) != nil {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/dop251/goja/unistring"
 )
 
-// workersWarning returns a warning if node uses a feature of Cloudflare Workers that has no effect here, or "".
+// workersWarning returns a warning if node uses a Cloudflare Workers feature that has no effect in DGate, or else "".
 func workersWarning(node any) string {
 	switch n := node.(type) {
 	case *ast.DotExpression:
@@ -43,7 +43,7 @@ type worker struct {
 	*tree
 	variables map[unistring.String]bool // the module-level variables; nil if the module is not a Worker
 	fetch     span                      // range of the object literal that has the fetch method
-	encodes   bool                      // whether Workers would compress a response
+	encodes   bool                      // the code sets Content-Encoding: gzip without the encodeBody option
 }
 
 func workerOf(t *tree) worker {

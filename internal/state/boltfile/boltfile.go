@@ -21,7 +21,7 @@ import (
 type Report struct {
 	// Size is the file size in bytes.
 	Size int64
-	// Used is how many bytes are reachable; the rest is free.
+	// Used is the total size in bytes of the pages in use. The rest of the file is free space.
 	Used int64
 }
 
@@ -99,8 +99,8 @@ func check(r io.ReaderAt, size int64) (Report, error) {
 func (c *file) readMeta() (root uint64, err error) {
 	var newest uint64
 	found := false
-	// Page 0 holds the page size. In case page 0 is damaged, also look for page 1 at the offset of every possible page
-	// size.
+	// The second meta page starts at an offset equal to the page size, which only the meta pages record. The first one
+	// may be damaged, so try every possible page size.
 	for _, at := range c.metaOffsets() {
 		buf := make([]byte, headerSize+64)
 		if _, err := c.r.ReadAt(buf, at); err != nil {
@@ -282,7 +282,8 @@ func (c *file) bucket(id uint64, value []byte, depth int) error {
 	return c.leaf(p, id, nil, nil, depth+1)
 }
 
-// slice returns size bytes of the page, starting pos bytes after an element.
+// slice returns p.data[element+pos:][:size], or an error if that is out of bounds. element is the offset of an
+// element's header, to which bbolt's pos field is relative.
 func (p *page) slice(element int, pos, size uint32) ([]byte, error) {
 	start := uint64(element) + uint64(pos)
 	if start+uint64(size) > uint64(len(p.data)) {
