@@ -35,8 +35,8 @@ func (db *DB) Restore(r io.Reader) error {
 	return nil
 }
 
-// swap switches to a new file that has already been renamed into place. The caller holds db.applying. Readers of the
-// old file are not interrupted.
+// swap makes b the current database, with metadata m. b's file must already have been renamed to state.db, and the
+// caller must hold db.applying. Readers of the old file are not interrupted.
 func (db *DB) swap(b *bolt.DB, m meta) {
 	old := db.handle
 	db.hashes.reset(m) // must come first, so that [DB.HashAt] has the hash once the new index is visible
@@ -185,7 +185,7 @@ func (l *loader) putResource(recordKey, value []byte) error {
 	if err != nil {
 		return err
 	}
-	bucket.FillPercent = 0.9 // keys come in order
+	bucket.FillPercent = 0.9 // snapshot keys are sorted, so pages need little room for later inserts
 	if err := bucket.Put(itemKey(key), value); err != nil {
 		return err
 	}

@@ -8,11 +8,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// maxRewindBytes bounds the memory for previous values. The oldest ones are dropped first.
+// maxRewindBytes limits the memory that a rewindLog uses. Above it, the oldest entries are dropped.
 const maxRewindBytes = 32 << 20
 
-// rewindLog holds the previous values of documents and collections, so that a rehearsal can replay a request against
-// the state as it was when the original request began. The log is local to the node, and empty outside of rehearsals.
+// rewindLog holds the previous values of documents and collections during a rehearsal, which tests a pending change by
+// replaying live requests. It lets a replay read the data as it was when the original request began. The log is local
+// to the node, and empty outside of rehearsals.
 type rewindLog struct {
 	mu      sync.Mutex
 	until   time.Time // when recording ends; zero if recording is off
@@ -87,9 +88,10 @@ func (l *rewindLog) note(index uint64, p *plan) {
 	}
 }
 
-// Rewind returns the values that the selected documents and collections had at index. The map contains only resources
-// that have changed since, with nil for a resource that did not exist then. The boolean is false if the values are no
-// longer recorded. To overlay the result on a view, open the view before calling Rewind.
+// Rewind returns the values that the selected documents and collections had at a past log index. The map contains only
+// resources that have changed since, with nil for a resource that did not exist then. The boolean is false if the
+// values are no longer recorded. A caller that reads the other resources from a [DB.View] must open the view first, so
+// that the map covers every change that the view can see.
 func (db *DB) Rewind(index uint64, selected func(resource.Key) bool) (map[resource.Key]*Record, bool) {
 	l := &db.rewind
 	l.mu.Lock()
