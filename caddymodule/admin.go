@@ -115,7 +115,8 @@ func (a *App) Tail() *tail.Hub { return a.node.Gateway.Tail }
 // Candidate implements [adminext.App].
 func (a *App) Candidate() *candidate.Report { return a.node.Candidate() }
 
-// CandidateReport returns a candidate's results across all nodes, or nil if this node does not have it.
+// CandidateReport returns the results of the rehearsal or canary with the given ID, summed over all nodes. It
+// returns nil if this node does not know that ID.
 func (a *App) CandidateReport(id string) *candidate.Report { return a.node.CandidateReport(id) }
 
 // Snapshot implements [adminext.App].

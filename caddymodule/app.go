@@ -1,5 +1,6 @@
-// Package caddymodule integrates DGate with Caddy's configuration: the app, its global option block, and the command.
-// The packages that it imports do the work.
+// Package caddymodule integrates DGate with Caddy's configuration. It registers the dgate app, its global option
+// block, and the `caddy dgate` command. Routing, scripts and storage are implemented in the packages that it
+// imports.
 package caddymodule
 
 import (

@@ -110,7 +110,7 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 	return b, nil
 }
 
-// backupStatus returns nil if backups are not scheduled.
+// backupStatus describes the last scheduled backup for the admin API. It returns nil if backups are not scheduled.
 func (a *App) backupStatus() *adminext.BackupStatus {
 	s := a.node.Backups.Status()
 	if s.Dir == "" {

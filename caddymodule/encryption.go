@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
-// parseKEKs parses the encryption_key option. Errors name an empty variable, but never include a value.
+// parseKEKs parses the values of the encryption_key option into key-encryption keys. An error may name a placeholder
+// that expanded to nothing, but never includes a key.
 func parseKEKs(texts []string) ([]*keyring.KEK, error) {
 	repl := caddy.NewReplacer()
 	keks := make([]*keyring.KEK, len(texts))
@@ -27,7 +28,8 @@ func parseKEKs(texts []string) ([]*keyring.KEK, error) {
 	return keks, nil
 }
 
-// provisionCluster resolves the cluster option and adds the keys derived from its secrets.
+// provisionCluster sets a.cluster from the cluster option. It also appends to a.keks the key-encryption keys derived
+// from the cluster's secrets.
 func (a *App) provisionCluster() (err error) {
 	if a.cluster, err = cluster.Resolve(a.Cluster, a.Version()); err != nil || a.cluster == nil {
 		return err

@@ -18,7 +18,7 @@ func parseHosts(texts []string, logger *zap.Logger) ([]resource.HostPattern, err
 	var patterns []resource.HostPattern
 	var errs []error
 	for _, text := range texts {
-		// A regular expression may contain braces that are not placeholders.
+		// Leave unknown placeholders as they are, because the braces may belong to a regular expression.
 		expanded, err := repl.ReplaceOrErr(text, true, false)
 		names := []string{expanded}
 		if err == nil && !strings.HasPrefix(expanded, "/") {

@@ -57,7 +57,7 @@ func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 	return l, err
 }
 
-// parsePolicy is fetch.ParsePolicy with a default.
+// parsePolicy parses the fetch option of the limits block. An empty value allows any destination.
 func parsePolicy(name string) (fetch.Policy, error) {
 	if name == "" {
 		return fetch.Any, nil

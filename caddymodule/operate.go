@@ -34,7 +34,8 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	found, err := o.Node.Members(ctx)
 	asking.Wait()
 	checks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks()}
-	// If there is no leader, the status reports that once instead of repeating it for each member.
+	// Without a leader, every member fails the leader check. The cluster status reports that once, so the check is
+	// omitted from each member's FailedChecks below.
 	leaderless := !slices.ContainsFunc(found, func(m raftstorage.Member) bool { return m.Leader })
 	if err != nil {
 		return []adminext.Member{o.self(err.Error())}, nil
@@ -65,7 +66,8 @@ const noSecret = "this node has no cluster secret, so no node can join it; gener
 	"--new, set it in Caddy's environment, add these lines at the top of the Caddyfile, and reload: " +
 	"{\n\tdgate {\n\t\tcluster {\n\t\t\tsecret {env.DGATE_CLUSTER_SECRET}\n\t\t}\n\t}\n}"
 
-// self describes this node as a member.
+// self builds this node's entry in the member list from its local status. problem becomes the entry's Problem field,
+// unless the node is standalone.
 func (o operations) self(problem string) adminext.Member {
 	s := o.Status()
 	m := adminext.Member{
@@ -96,7 +98,8 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 	if err := o.Node.Restore(ctx, r); err != nil {
 		return err
 	}
-	// Ignore compile errors here, because the status in the response reports them.
+	// Wait for the routing table to reflect the restore, and fail only if ctx ends first. Resources that do not compile
+	// are reported by the node status in the admin API's response.
 	if err := o.app.node.Gateway.Live(ctx, db.Changelog().LatestIndex); err != nil && ctx.Err() != nil {
 		return &resource.Error{Code: resource.IndexTimeout, Message: "the backup is restored, but not active on this node yet", Err: err}
 	}

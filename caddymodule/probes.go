@@ -50,8 +50,8 @@ func (a *App) Ready(ctx context.Context) error {
 	return nil
 }
 
-// ReadyForTraffic implements [adminext.TrafficReporter]. A node that was removed or superseded is not ready, because it
-// no longer receives changes.
+// ReadyForTraffic implements [adminext.TrafficReporter]. A node is not ready if it was removed from the cluster, or
+// superseded by a process with a copy of its data directory, because it no longer receives changes.
 func (a *App) ReadyForTraffic(ctx context.Context) error {
 	if !a.stores && !a.node.Open() {
 		return nil // the configuration has only scripts, which open the store on demand
@@ -82,8 +82,9 @@ func (a *App) Started(ctx context.Context) error {
 	if err := cmp.Or(a.node.Rejoined(), a.node.CheckCompiled(ctx)); err != nil {
 		return err
 	}
-	// Fail if a peer has fewer faults than this node. A follower with faults also fails if no peer could be compared:
-	// its leader is running and may be healthy, so the faults may be specific to this node.
+	// Fail if a peer has fewer self-check faults than this node (c.Own). A follower with faults also fails if no peer
+	// was available for comparison (c.Unknown): its leader is running and may be healthy, so the faults may be specific
+	// to this node.
 	if c := a.node.Compare(); c.Own || c.Unknown && a.node.Store.Follows() {
 		return selfCheckError(c.Faults)
 	}

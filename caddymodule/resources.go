@@ -51,8 +51,8 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Resources, error) {
 	return files.Resources, nil
 }
 
-// digestResources computes resources_digest for patterns. It returns "" if this process cannot expand all their
-// placeholders.
+// digestResources returns a digest of the resource files that match patterns, for App.ResourcesDigest. It returns ""
+// if a pattern has a placeholder that this process cannot expand.
 func digestResources(patterns []string, bundles *npm.Cache) string {
 	patterns, err := expand("resources", patterns)
 	if err != nil {
@@ -123,10 +123,12 @@ func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, e
 	}
 }
 
-// maintain keeps the load record usable until ctx ends. That record tells the next start which versions of the resource
-// files were already applied. If it is not stored yet (recorded is false), maintain writes it once a rolling upgrade
-// completes. Restoring a backup replaces the data keys, so maintain also re-encrypts the record after each restore;
-// restore is the ID of the last one seen. The files themselves are never applied here.
+// maintain updates the load record, which tells the next start which versions of the resource files were already
+// applied. It runs until ctx ends, and never applies the files themselves.
+//
+// If recorded is false, a rolling upgrade has kept the record from being stored, and maintain writes it once the
+// upgrade completes. It also rewrites the record whenever a backup is restored, because that replaces the data keys
+// that encrypt it. restore is the ID of the last restore that the caller saw.
 func (a *App) maintain(ctx context.Context, recorded bool, restore string) error {
 	if len(a.objects) == 0 {
 		return nil
@@ -169,7 +171,8 @@ func (a *App) lastRestore() string {
 	return last.ID
 }
 
-// load applies the resource files to the store, and logs any resources that were skipped.
+// load applies the resource files to the store, and logs any resources that were skipped. recorded reports whether
+// the store has a record of the applied versions; see [App.maintain].
 func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	listed := listedOf(a.objects)
 	for i := range listed {
@@ -202,7 +205,8 @@ func (a *App) currentFiles() (node string, listed []change.Listed, err error) {
 	return a.node.Store.Status().ID, listedOf(resources), err
 }
 
-// logSkipped logs one warning for each file with resources that differ from the stored ones.
+// logSkipped warns, once per file, about resources that were not applied because their stored versions were changed
+// or deleted after the file was last applied.
 func (a *App) logSkipped(skipped []change.Listed) {
 	byFile := map[string][]string{}
 	for _, l := range skipped {
@@ -235,12 +239,13 @@ func changesTo(resources manifest.Resources) []change.Change {
 	return changes
 }
 
-// refused adds the position in the resource files to an error.
+// refused annotates err with the file and line of each resource that it rejects.
 func (a *App) refused(err error) error {
 	return fmt.Errorf("resources: %w", a.objects.Locate(err))
 }
 
-// AwaitResources returns nil if this node has the resources of its cluster. Until then, handlers respond with 503.
+// AwaitResources waits briefly for this node to receive and compile its cluster's resources. It returns an error if
+// they are still missing, in which case handlers respond with 503.
 func (a *App) AwaitResources(ctx context.Context) error {
 	if a.node.Serving() {
 		return nil

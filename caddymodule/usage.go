@@ -6,8 +6,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// UsageReport returns a function that lists what a consumer has used in the current or the previous period. It is for the
-// admin API.
+// UsageReport returns a function that lists a consumer's quota usage in namespace, for the admin API. The usage is
+// that of the current quota period, or of the preceding one if previous is true.
 func (a *App) UsageReport(namespace string, previous bool) func(*resource.Consumer) []ratelimit.PeriodUsage {
 	return limits.Report(a.node.Limiter, a.node.Gateway.Table(), namespace, previous)
 }

@@ -70,7 +70,8 @@ func (a *App) offline(ctx context.Context) (*offline.Gateway, error) {
 	return offline.New(offline.Within(ctx, a.ctx), offline.Options{Settings: a.settings(), Directives: a.Directives, Logger: a.logger})
 }
 
-// try plans changes against a temporary in-memory store. The node's store may be in use, and is not opened.
+// try validates changes against a temporary in-memory store. It does not open the node's own store, which a running
+// Caddy may be using.
 func (a *App) try(ctx context.Context, changes []change.Change) (warnings []string, err error) {
 	g, err := a.offline(ctx)
 	if err != nil {
@@ -82,9 +83,9 @@ func (a *App) try(ctx context.Context, changes []change.Change) (warnings []stri
 	return warnings, errors.Join(err, g.Close())
 }
 
-// complete returns the changes from the resource files that can be validated offline. A node that has a store or joins
-// a cluster may already have other resources. On such a node, any resource with a reference outside the files is
-// skipped with a warning.
+// complete returns the changes from the resource files that can be validated without the node's store. For a new
+// node that joins no cluster, that is all of them. Otherwise a resource may validly refer to one that is stored but
+// not in the files, so resources with such references are skipped with a warning.
 func (a *App) complete() []change.Change {
 	if joins := a.cluster != nil && len(a.cluster.Join) > 0; !joins && !a.key.Used() {
 		return changesTo(a.objects)

@@ -6,8 +6,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
 
-// Make `caddy version` print Caddy's version and then DGate's. Caddy prepends CustomVersion to that output. As long as
-// Caddy knows its own version, it uses CustomVersion for nothing else.
+// init adds DGate's version to the output of `caddy version`, which begins with caddy.CustomVersion. If Caddy does
+// not know its own version, it also uses CustomVersion elsewhere, so init leaves the variable alone in that case.
 func init() {
 	simple, _ := caddy.Version()
 	if caddy.CustomVersion == "" && simple != "unknown" {

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// words parses one or more values separated by spaces or commas, and validates them with check. A regular expression
-// between slashes is one value.
+// words parses a Caddyfile option's values, separated by spaces or commas, validates them with check, and appends
+// them to *to. A regular expression between slashes is not split at commas.
 func words(d *caddyfile.Dispenser, to *[]string, check func([]string) error) error {
 	args, err := handlers.List(d)
 	if err != nil {

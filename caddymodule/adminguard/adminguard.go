@@ -38,8 +38,8 @@ func (*Guard) Provision(ctx caddy.Context) error {
 	if node.Forbid(addrs) {
 		return err
 	}
-	// No node exists yet, so the error can be ignored here. If the configuration has a dgate app, App.Start reports the
-	// same error.
+	// This process has no DGate node, and so no scripts or services to block: ignore err. If the configuration has a
+	// dgate app, App.Start calls Addresses again and reports the error.
 	return nil
 }
 
@@ -65,8 +65,8 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	return all, nil
 }
 
-// listensAt returns the IP addresses and ports for the Caddy listen address listen. The parameter otherwise is the
-// default for an empty address. The result is empty for a Unix socket.
+// listensAt resolves a Caddy listen address to IP addresses and ports. If listen is empty, the last argument is
+// resolved instead. The result is empty for a Unix socket.
 func listensAt(ctx context.Context, listen, otherwise string) ([]netip.AddrPort, error) {
 	listen, err := caddy.NewReplacer().ReplaceOrErr(listen, true, true)
 	if err != nil {

@@ -72,7 +72,7 @@ type Node struct {
 	Logger func() *zap.Logger
 }
 
-// Store is the part of the replicated store that is needed here.
+// Store is the part of the replicated store that a [Keeper] uses.
 type Store interface {
 	TryLock(ctx context.Context, name string) (*raftstorage.Lock, error)
 	Once(ctx context.Context, job, slot string) (bool, error)
@@ -109,7 +109,7 @@ func (k *Keeper) Start(ctx context.Context) {
 	k.work.Go(func() { k.prefetch(ctx) })
 }
 
-// Wait blocks until the goroutines of Start have returned.
+// Wait blocks until the goroutines launched by [Keeper.Start] have returned.
 func (k *Keeper) Wait() { k.work.Wait() }
 
 // Configure applies the issuance limits of a configuration.

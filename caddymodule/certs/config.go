@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// Config exposes the certificate settings of one Caddy configuration. Its lookups are safe on a nil receiver.
+// Config exposes the certificate settings of one Caddy configuration. The methods tls, serves, onDemand, policy and
+// issuers accept a nil receiver, which means that no configuration has started.
 type Config struct {
 	ctx     caddy.Context
 	events  *caddyevents.App
@@ -27,7 +28,8 @@ type Config struct {
 // would race with Caddy's writes to the configuration.
 func (c *Config) Begin() { c.begun.Store(&begun{c.tls()}) }
 
-// begun holds what [Config.Begin] caches.
+// begun wraps the TLS app that [Config.Begin] caches, so that "Begin found no TLS app" can be told apart from "Begin
+// has not run".
 type begun struct{ tls *caddytls.TLS }
 
 // tls returns Caddy's TLS app, or nil if there is none. Call it only after the TLS app has been provisioned.

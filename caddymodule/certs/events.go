@@ -11,7 +11,8 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// Follow returns the Config for ctx and subscribes the keeper to its certificate events.
+// Follow creates the [Config] for the Caddy configuration that ctx belongs to. It subscribes that Config to Caddy's
+// certificate events, so that k learns of each issuance and failure.
 func (k *Keeper) Follow(ctx caddy.Context, events *caddyevents.App) (*Config, error) {
 	c := &Config{ctx: ctx, events: events, keeper: k}
 	for _, name := range []string{"cert_obtaining", "cert_obtained", "cert_failed", "cached_managed_cert"} {

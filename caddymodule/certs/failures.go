@@ -18,7 +18,8 @@ import (
 // Issuer errors are saved in Caddy's storage. This keeps other nodes, and this node after a restart, from retrying an
 // order too early.
 
-// failureTimeout limits each read or write of a failure record, because these operations block Caddy.
+// failureTimeout limits each read or write of a stored failure record. These run in event handlers, and Caddy's
+// certificate issuance waits for the handlers to return.
 const failureTimeout = 5 * time.Second
 
 // failure is the stored record of a failed issuance. It applies to one name or to a group of names; see
@@ -76,7 +77,7 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 	}, true
 }
 
-// forget drops expired failures from the log and from storage.
+// forget deletes old records of failed issuance from k.log and from storage; see [domaintls.Record.Ended].
 func (k *Keeper) forget(ctx context.Context, storage certmagic.Storage, now time.Time) {
 	k.log.Forget(now)
 	if storage == nil {
@@ -105,8 +106,8 @@ func (k *Keeper) obtained(storage certmagic.Storage, name string) {
 	_ = storage.Delete(ctx, failureKey(name)) // a leftover record is harmless once there is a certificate
 }
 
-// storePause is the retry delay when issuance fails because the store has no leader or no space. Such failures say
-// nothing about the name, so the normal backoff does not apply.
+// storePause is the retry delay when issuance fails because the store has no leader or no disk space. The hostname
+// and the CA are not at fault in that case, so the usual, longer backoff does not apply.
 const storePause = 10 * time.Second
 
 // failed records that the given issuers failed to issue or renew the certificate for name.
@@ -128,8 +129,8 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	failure.Problem, failure.Type = problemOf(err)
 	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)
 	if scope != name {
-		// The failure affects other domains too. A backoff ignores domains that are newer than failure.Version, so use
-		// the latest store revision to cover all existing domains.
+		// The CA's rate limit covers other domains too. Domains changed after failure.Version are exempt from the backoff,
+		// so set it to the latest store revision: then no existing domain is exempt.
 		failure.Version = k.node.Store.Status().Applied
 		k.log.GivenUp(name)
 	}
@@ -145,8 +146,8 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	}
 }
 
-// settle loads the certificate for name from storage and records it in k.log. If it is newer than the recorded one,
-// another node has obtained it, so the last failure for name is cleared.
+// settle loads the certificate for name from storage and records it in k.log. If it is newer than the certificate
+// that k.log had, another node has completed the issuance, and any failure recorded for name is cleared.
 func (k *Keeper) settle(ctx context.Context, storage certmagic.Storage, name string) {
 	if storage == nil {
 		return
@@ -175,7 +176,8 @@ func (k *Keeper) obtaining(storage certmagic.Storage, name string, renewal bool)
 	return nil
 }
 
-// errNoLeader blocks new issuance, because both the issuance lock and the certificate are kept in the store.
+// errNoLeader is returned instead of ordering a certificate while the cluster has no Raft leader. Taking the
+// issuance lock and saving the certificate are both writes to the store, and would fail.
 var errNoLeader = errors.New("waiting for the cluster to have a leader: certificates are in its store")
 
 // leaderTimeout is how long a handshake waits for a Raft leader. It is longer than a normal election.

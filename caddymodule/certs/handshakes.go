@@ -29,8 +29,8 @@ func (c *Config) PrepareServer(ctx caddy.Context) {
 	})
 }
 
-// leaderLost is the number of consecutive checks without a leader after which a handshake stops waiting for its
-// certificate.
+// leaderLost is how many consecutive polls must find no Raft leader before cancelOnFailure cancels a handshake that
+// is waiting for its certificate. The polls are leaderTimeout apart.
 const leaderLost = 3
 
 // cancelOnFailure arranges for the handshake with context ctx to be canceled if issuance for name fails, or if storage

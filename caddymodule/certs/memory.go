@@ -10,10 +10,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// This file evicts managed certificates directly from Caddy's cache, because Caddy asks a manager for a custom
-// certificate only on a cache miss. Caddy has no API to evict a managed certificate or to override the cache. Event
-// handlers can only abort a handshake, certificate selection is not a module, and loaded certificates cannot be
-// unloaded.
+// When a domain gets a custom certificate, this file evicts the managed (automatically obtained) certificate for the
+// same name from Caddy's cache. That is necessary because Caddy calls [Manager] only on a cache miss. The cache is
+// reached through unexported fields, because no public API can evict or override an entry: event handlers can only
+// abort a handshake, certificate selection is not a module, and loaded certificates cannot be unloaded.
 
 // takeOver evicts the managed certificates of names that now have a custom certificate.
 func (k *Keeper) takeOver() {

@@ -89,7 +89,8 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// settleAll refreshes the recorded certificates, and clears failures that another node has since resolved.
+// settleAll updates k.log with certificates that have been renewed. It also clears the issuance failures of names
+// for which another node has since stored a certificate.
 func (k *Keeper) settleAll() {
 	config := k.node.Config()
 	if config.tls() == nil {

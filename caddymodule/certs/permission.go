@@ -42,7 +42,8 @@ func (*Permission) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return noOptions(d, "permission dgate takes no options; set limits with the certificates option of the dgate block")
 }
 
-// noOptions parses a module that takes no arguments or block.
+// noOptions parses the Caddyfile tokens of a module that takes no arguments or block. The second parameter is the
+// error message for a block.
 func noOptions(d *caddyfile.Dispenser, otherwise string) error {
 	for d.Next() {
 		if d.NextArg() {

@@ -15,7 +15,7 @@ import (
 const (
 	// prefetchers is how many certificates are obtained in advance at the same time.
 	prefetchers = 4
-	// prefetchTimeout bounds one attempt.
+	// prefetchTimeout limits one attempt to obtain a certificate in advance.
 	prefetchTimeout = 2 * time.Minute
 	// prefetchPause is the delay before trying again when another node is prefetching.
 	prefetchPause = 30 * time.Second
@@ -104,8 +104,8 @@ func (k *Keeper) prefetched() map[string]bool {
 	return names
 }
 
-// obtainAll prefetches certificates, unless another node is already prefetching. It returns how long to wait before the
-// next round.
+// obtainAll obtains certificates for the names in due, unless another node holds prefetchLock, and records each
+// success in tries. It returns how long the caller should wait before it looks for due names again.
 func (k *Keeper) obtainAll(ctx context.Context, config *Config, due []string, tries map[string]try) (next time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

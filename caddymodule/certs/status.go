@@ -82,8 +82,8 @@ func describeCertificate(cert *x509.Certificate) *adminext.CertificateStatus {
 	}
 }
 
-// namesOf returns a domain's exact names, followed by the names under its wildcards that are known from handshakes or
-// storage.
+// namesOf returns the hostnames to show in the status of domain d. Its exact names come first. They are followed by
+// names that match its wildcards and have an issuance record on this node or a certificate in storage.
 func (c *Config) namesOf(ctx context.Context, d domaintls.Domain, storage certmagic.Storage, issuers []string) []string {
 	exact := slices.Clone(d.Exact)
 	var others []string

@@ -13,7 +13,8 @@ import (
 const (
 	// watchPause is the interval between checks for expiring certificates and old failures.
 	watchPause = time.Hour
-	// recheckDelay delays the check after domains change, to batch changes.
+	// recheckDelay is the time between a change to the domains and the next expiry check, so that a burst of changes
+	// causes few checks.
 	recheckDelay = time.Second
 	// warnPause is the minimum interval between warnings about one domain.
 	warnPause = 24 * time.Hour
@@ -22,7 +23,8 @@ const (
 // expiringEvent is emitted once a day, by one node, for a custom certificate that expires soon.
 const expiringEvent = "dgate.certificate_expiring"
 
-// watch warns about expiring custom certificates and drops old failures.
+// watch periodically warns about expiring custom certificates and deletes old records of failed issuance, until ctx
+// is done.
 func (k *Keeper) watch(ctx context.Context) {
 	warned := map[resource.Key]time.Time{} // time of the last warning about each domain
 	tick := time.NewTimer(watchPause)

@@ -1,5 +1,5 @@
-// Package cluster parses the `cluster` option of the dgate app, from a Caddyfile or JSON. Package raftstorage
-// implements it.
+// Package cluster parses the `cluster` option of the dgate app, from a Caddyfile or JSON. Clustering itself is
+// implemented in package raftstorage.
 package cluster
 
 import (
@@ -93,8 +93,8 @@ type TLS struct {
 // kekLabel is the label for deriving the key-encryption key from the cluster secret.
 const kekLabel = "dgate/kek/v1"
 
-// Resolve converts the option to the store's cluster settings; it returns nil for a standalone node. Errors name the
-// option and never include a secret.
+// Resolve expands the placeholders in c, validates it, and converts it to the store's cluster settings. It returns
+// nil if c is nil, which means a standalone node. Errors name the invalid option and never include a secret.
 func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	if c == nil {
 		return nil, nil //nolint:nilnil // nil means standalone
@@ -143,7 +143,8 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	return cluster, cluster.Check()
 }
 
-// useToken applies a join token. It replaces the name and secret options, which must not be set as well.
+// useToken parses the given join token, if any, and takes the cluster name, *secret and additional join addresses
+// from it. It fails if the name or secret option is also set.
 func useToken(cluster *raftstorage.Cluster, given string, secret *string) error {
 	if given == "" {
 		return nil
@@ -195,8 +196,8 @@ func checkFiles(files *peer.Files) error {
 	return nil
 }
 
-// KEKs derives key-encryption keys from the cluster's secrets, so that nodes can decrypt each other's data without
-// another key.
+// KEKs derives key-encryption keys from the cluster's current and previous secrets, so that nodes can decrypt each
+// other's data without the encryption_key option.
 func KEKs(cluster *raftstorage.Cluster) ([]*keyring.KEK, error) {
 	if cluster == nil || cluster.Secret == nil {
 		return nil, nil

@@ -88,7 +88,7 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 // report prints the findings, or the number of valid resources if there are no findings. The returned error carries the
 // exit code.
 func report(cmd *cobra.Command, all []finding, resources int) error {
-	// A global flag, so GetString cannot fail.
+	// GetString cannot fail, because --output is a global flag and is always defined.
 	if format, _ := cmd.Flags().GetString("output"); cmd.Flags().Changed("output") {
 		if format != "json" {
 			return fmt.Errorf("check prints text, or json with -o json, and not %s", format)
@@ -152,7 +152,8 @@ type validator interface {
 	TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error)
 }
 
-// provisioned returns an app that is provisioned but never started.
+// provisioned returns an in-memory dgate app for validating resources. The app is provisioned but never started. env
+// names the environment variables that modules may read.
 func provisioned(env []string) (validator, error) {
 	options, err := json.Marshal(map[string]any{"storage": "memory", "env": env})
 	if err != nil {

@@ -36,7 +36,7 @@ func init() {
 	})
 }
 
-// commands returns the commands that dgate-cli does not have. Each is in its own file.
+// commands returns the subcommands that `caddy dgate` offers in addition to those of dgate-cli.
 func commands() []*cobra.Command {
 	return []*cobra.Command{initCommand(), devCommand(), testCommand(), checkCommand()}
 }

@@ -21,16 +21,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
 
-// Default addresses of dev. If a port is in use, the next free one is chosen.
+// Default site and admin addresses of `caddy dgate dev`. If a port is in use, the next free one is chosen.
 const (
 	devSite  = "localhost:8080"
 	devAdmin = "localhost:2019"
 )
 
-// devPause is the interval at which the directory is polled.
+// devPause is the interval at which `caddy dgate dev` polls the project's files for changes.
 const devPause = 100 * time.Millisecond
 
-// hidden is the project subdirectory in which dev keeps the data that modules store.
+// hidden is the project subdirectory in which `caddy dgate dev` keeps its store and Caddy's data.
 const hidden = ".dgate"
 
 // devCommand serves a directory and reloads it on changes.
@@ -104,7 +104,7 @@ func address(addr string, given bool) (string, error) {
 	}
 }
 
-// dev is a gateway that serves a directory.
+// dev holds the state of `caddy dgate dev`, which runs a local gateway from the resource files in dir.
 type dev struct {
 	dir         string
 	env         []string
@@ -139,7 +139,8 @@ func (d *dev) run(ctx context.Context) error {
 	return caddy.Stop()
 }
 
-// config returns a Caddy configuration that serves only this directory.
+// config returns the JSON configuration for the development server. It also creates the server's data directory
+// inside d.dir, with a .gitignore file.
 func (d *dev) config() ([]byte, error) {
 	keep, err := filepath.Abs(filepath.Join(d.dir, hidden))
 	if err != nil {

@@ -78,8 +78,9 @@ func (d *dev) store(ctx context.Context) (files manifest.Files, results change.R
 	return files, results, changes, files.Resources.Locate(err)
 }
 
-// changesTo returns the changes that store the given resources and remove everything else that affects routing. Data
-// written by modules is kept, along with the collections and namespaces that hold it.
+// changesTo returns the changes that store the given resources and delete all other resources that affect routing.
+// Documents, collections and secrets are kept. An unlisted namespace is kept too, because it may hold such data, but
+// its routing options are reset.
 func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Change, err error) {
 	listed := map[resource.Key]bool{}
 	for _, r := range resources {

@@ -54,7 +54,7 @@ func (w logWriter) OpenWriter() (io.WriteCloser, error) { return w, nil }
 // Close implements [io.Closer].
 func (logWriter) Close() error { return nil }
 
-// entry holds the relevant fields of a log line.
+// entry holds the fields of a Caddy JSON log line that the development server displays or filters by.
 type entry struct {
 	Level    string  `json:"level"`
 	Logger   string  `json:"logger"`
@@ -128,7 +128,7 @@ func (s *screen) console(level, name, text string) {
 	}
 }
 
-// request writes a line for a request.
+// request prints an access log entry as one line: the status, method, URI, duration, and how the request was routed.
 func (s *screen) request(e entry) {
 	color := codeframe.Green
 	switch {

@@ -80,8 +80,8 @@ var findingColors = map[string]string{"error": codeframe.Red, "warning": codefra
 // maxExcerpts limits how many findings get a source excerpt. Each excerpt reads a whole file, which can be large.
 const maxExcerpts = 50
 
-// writeFindings prints all findings. Only the last maxExcerpts get a source excerpt, which favors errors because they
-// follow the warnings.
+// writeFindings prints all findings, but only the last maxExcerpts get a source excerpt. Errors come after warnings
+// in the list, so warnings lose their excerpts first.
 func writeFindings(out io.Writer, style codeframe.Style, all []finding) {
 	for i, f := range all {
 		if i < len(all)-maxExcerpts {
@@ -113,8 +113,8 @@ func (f finding) write(out io.Writer, style codeframe.Style) {
 	fmt.Fprintln(out)
 }
 
-// mayHoldSecrets reports whether a resource file lists a kind that has secret fields. It does not parse the file, which
-// may be invalid.
+// mayHoldSecrets reports whether a resource file appears to define resources that have secret fields, in which case
+// no excerpt of it may be printed. It matches text instead of parsing, because the file may be invalid.
 func mayHoldSecrets(file []byte) bool {
 	file = bytes.ReplaceAll(file, []byte{0}, nil) // drop the zero bytes of UTF-16 and UTF-32
 	return slices.ContainsFunc(resource.All, func(k *resource.Kind) bool {

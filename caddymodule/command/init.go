@@ -27,7 +27,7 @@ const declarations = "dgate.d.ts"
 // the .env file.
 const ignored = hidden + "/\nnode_modules/\n.env\n"
 
-// initCommand creates a working project.
+// initCommand returns `caddy dgate init`, which creates a runnable example project.
 func initCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "init <directory>", Short: "Create a project with a module, a route and a test", GroupID: cli.GroupAuthors,
@@ -69,7 +69,8 @@ func next(dir string) string {
 	return text
 }
 
-// writeProject writes all files, or none if any of them exists.
+// writeProject writes the files of a new project to dir and returns their names. If any of them already exists, it
+// fails without writing anything.
 func writeProject(dir string) (names []string, err error) {
 	files := map[string][]byte{declarations: []byte(types.Declarations)}
 	if files[schemas.FileName], err = schemas.File(); err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// behaviorChange is an entry of the changelog's Upgrading sections that concerns particular routes.
+// behaviorChange describes a difference between releases that affects only some routes. Each corresponds to an entry
+// in an Upgrading section of the changelog.
 type behaviorChange struct {
 	level   int // the feature level of the release that made the change
 	effect  string
@@ -23,9 +24,9 @@ type storedRoute struct {
 	*resource.Route
 	service *resource.Service // nil if the route has no service
 	steps   []storedStep      // the namespace's steps, then the service's, then the route's
-	// besideUnchecked is true if a request might bypass one of this route's guards through another route: one in the
-	// same namespace that has a path parameter or wildcard, and lacks the guard. A guard is any step that can reject
-	// requests.
+	// besideUnchecked is true if this route has a guard (a step that can reject requests) that another route in the
+	// namespace lacks, and that other route has a path parameter or wildcard. A request could then bypass the guard by
+	// matching the other route.
 	besideUnchecked bool
 }
 
@@ -113,7 +114,8 @@ func upgradeWarnings(objs []resource.Object, level int) (warnings []string) {
 	return warnings
 }
 
-// storedRoutes returns the routes in objs, which must be in dependency order.
+// storedRoutes returns the routes in objs, each with its service and inherited steps. Namespaces and services must
+// precede their routes in objs.
 func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	steps, services := map[resource.Key][]storedStep{}, map[resource.Key]*resource.Service{}
 	for _, obj := range objs {
@@ -134,8 +136,9 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	return routes
 }
 
-// markUnchecked sets besideUnchecked on each route. It compares only against routes with a path parameter or wildcard,
-// because no other route can match an ambiguous path.
+// markUnchecked sets besideUnchecked on each route that has a rejecting step that some other route in its namespace
+// lacks. Only other routes with a path parameter or wildcard count, because only they can match an ambiguous path,
+// such as one with %2F or //.
 func markUnchecked(routes []storedRoute) {
 	type use struct{ namespace, step string }
 	useOf := func(r storedRoute, s storedStep) use {

@@ -100,8 +100,9 @@ func addressOf(u *url.URL) string {
 	return net.JoinHostPort(u.Hostname(), port)
 }
 
-// names returns the keys under which the fake for an address may be registered, in order of precedence: services, the
-// address, the host.
+// names returns the keys under which a test may have registered the fake upstream for address. In order of
+// precedence, they are the names of the services that use the address (the given service first), the address itself,
+// and its host.
 func (f *fakes) names(address, service string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -139,7 +140,7 @@ func (f *fakes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// ask passes a request to the test and waits for its response.
+// ask runs the test's fake upstream function for r on the VM's event loop, and waits for its response.
 func (f *fakes) ask(r *http.Request) (answered, error) {
 	content, err := io.ReadAll(r.Body)
 	if err != nil {

@@ -45,7 +45,7 @@ type gateway struct {
 	err  error // set if the gateway failed to open or was closed
 }
 
-// newGateway implements gateway(resources, options).
+// newGateway implements the JavaScript function gateway(resources, options) of the "dgate/test" module.
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g := &gateway{log: f.log, env: map[string]string{}, call: vm.Call()}
 	maps.Copy(g.env, f.env)
@@ -111,7 +111,8 @@ func (g *gateway) async(vm *js.VM, work func(context.Context, *offline.Gateway) 
 	}, func(*js.VM, struct{}) goja.Value { return goja.Undefined() })
 }
 
-// open returns the gateway, creating it on the first call.
+// open returns the underlying in-memory gateway. The first call creates it and applies the initial resources; if
+// that fails, later calls return the same error.
 func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -134,7 +135,8 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 	return real, nil
 }
 
-// writer backs gw.state, the test's "dgate/state" module for this gateway.
+// writer opens the gateway and returns a writer for its store. Tests use it through the gateway object's state
+// property, which has the API of "dgate/state".
 func (g *gateway) writer(ctx context.Context) (*change.Writer, error) {
 	real, err := g.open(ctx)
 	if err != nil {
@@ -143,7 +145,8 @@ func (g *gateway) writer(ctx context.Context) (*change.Writer, error) {
 	return real.Writer(), nil
 }
 
-// apply stores resources.
+// apply loads the resources in r and stores them in the in-memory gateway. Their services lose their health checks
+// and are registered with g.fakes, because all upstreams are fake.
 func (g *gateway) apply(ctx context.Context, real *offline.Gateway, r resources) error {
 	all, err := r.load()
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// inbox lets other goroutines run functions on the loop of a VM, as long as a test runs there.
+// inbox lets other goroutines schedule functions on a VM's event loop while that VM is running a test.
 type inbox struct {
 	vm   *js.VM
 	call uint64 // identifies the VM call that runs the current test
@@ -61,7 +61,7 @@ func (b *inbox) deliver() {
 	}
 }
 
-// ended is a context that is done.
+// ended is an already canceled context. inbox.post returns it if no test has opened the inbox yet.
 var ended = func() context.Context { //nolint:gochecknoglobals // a constant
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

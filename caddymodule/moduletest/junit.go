@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// suites is a report in the XML of JUnit, which CI servers read.
+// suites is the root element of a JUnit XML report.
 type suites struct {
 	XMLName xml.Name `xml:"testsuites"`
 	Suites  []suite  `xml:"testsuite"`

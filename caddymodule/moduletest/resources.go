@@ -57,8 +57,8 @@ func (r *resources) add(vm *js.VM, v goja.Value) {
 	r.inline = append(r.inline, encodePayloads(data))
 }
 
-// encodePayloads base64-encodes module code, which tests may give as plain text. Malformed lists are left for the
-// manifest reader to reject.
+// encodePayloads base64-encodes the payload of each module in data, a JSON object of resources, so that tests can
+// write module code as plain text. Malformed data is returned unchanged for the manifest reader to reject.
 func encodePayloads(data []byte) []byte {
 	var lists map[string]json.RawMessage
 	var modules []map[string]json.RawMessage
@@ -78,7 +78,7 @@ func encodePayloads(data []byte) []byte {
 	return jsonOf(lists)
 }
 
-// jsonOf marshals a value that came from JSON, which cannot fail.
+// jsonOf marshals v and panics on error. Callers pass only byte slices and decoded JSON, which always marshal.
 func jsonOf(v any) json.RawMessage {
 	data, err := json.Marshal(v)
 	if err != nil {
@@ -120,8 +120,8 @@ func (r resources) load() (all manifest.Resources, err error) {
 	return all, errors.Join(errs...)
 }
 
-// withValues removes the secrets and certificates that have no value. A test then has to provide values only for the
-// ones it uses.
+// withValues drops the secrets, and clears the domain certificates, whose secret values were unavailable, for
+// example because an environment variable is unset. A test therefore needs to provide only the values that it uses.
 func withValues(all manifest.Resources) manifest.Resources {
 	for _, r := range all {
 		if d, ok := r.Object.(*resource.Domain); ok && d.PrivateKey == resource.Redacted {
@@ -134,7 +134,8 @@ func withValues(all manifest.Resources) manifest.Resources {
 	})
 }
 
-// missingValues returns a hint for a failed test if secrets or keys had no value.
+// missingValues returns a hint that lists the secret placeholders that had no value, as a possible cause of a test's
+// failure. It returns nil if the test passed or no value was missing.
 func (f *file) missingValues(failure error) []Line {
 	f.mu.Lock()
 	defer f.mu.Unlock()

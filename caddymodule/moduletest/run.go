@@ -19,7 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/test"
 )
 
-// Runner runs test files sequentially, because they share the clock.
+// Runner runs test files. They must run one at a time, because tests can change the process-wide clock in package
+// clock.
 type Runner struct {
 	// Filter selects the tests whose names contain it. Default: all.
 	Filter string

@@ -13,8 +13,8 @@ import (
 
 type backupSource struct{ *raftstorage.Node }
 
-// Ready implements [backup.Source]. It fails on a node that no longer receives changes, whose backups would look recent
-// but hold stale data.
+// Ready implements [backup.Source]. It fails if this node no longer receives changes from its cluster, because a
+// backup would then look recent but hold stale data.
 func (s backupSource) Ready(ctx context.Context) error {
 	if _, err := s.CaughtUp(ctx); err != nil {
 		return err

@@ -24,7 +24,8 @@ type canaryPilot struct {
 	lastErr string // the last logged error, to suppress repeats
 }
 
-// steer aborts or advances the canary if the request counts of all nodes justify it.
+// steer evaluates canary t against the request counts of all nodes. It aborts the canary if its error rate is too
+// high or it is out of date. Otherwise, on the leader, it advances the canary to its next stage when that is due.
 func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	n, rec := p.node, t.Record
 	report := n.sumCounts(t)
@@ -68,7 +69,8 @@ func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[can
 	return routes
 }
 
-// abort ends the canary on all nodes. If several nodes try, only one succeeds and reports it.
+// abort stores the abort of the canary, which ends it on all nodes. If several nodes abort it at once, only the one
+// whose write succeeds logs the warning and emits abortedEvent.
 func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason string, outdated bool) {
 	n := p.node
 	first, err := n.Writer().AbortCandidate(ctx, rec.ID, reason, outdated)

@@ -12,10 +12,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 )
 
-// candidateSubject is the subject under which nodes exchange their counts for a candidate.
+// candidateSubject labels the messages in which nodes exchange their request counts for a candidate (a rehearsal or
+// canary).
 const candidateSubject = "candidate"
 
-// countsPause is the interval at which a node sends its counts for a candidate.
+// countsPause is the interval at which a node sends its request counts for a rehearsal or canary to the other nodes.
 const countsPause = time.Second
 
 type nodeCounts struct {
@@ -26,7 +27,7 @@ type nodeCounts struct {
 	heard time.Time
 }
 
-// peerCounts holds the latest counts from other nodes.
+// peerCounts holds the latest request counts that each other node has sent for each rehearsal or canary.
 type peerCounts struct {
 	mu   sync.Mutex
 	last map[countsKey]nodeCounts
@@ -59,7 +60,7 @@ func (n *peerCounts) prune(table *gateway.Table) {
 	})
 }
 
-// Candidate returns the newest candidate's results across all nodes, or nil if there is none.
+// Candidate returns the results of the newest rehearsal or canary, summed over all nodes, or nil if there is none.
 func (n *Node) Candidate() *candidate.Report {
 	all := n.Gateway.Table().Candidates()
 	if len(all) == 0 {
@@ -68,7 +69,8 @@ func (n *Node) Candidate() *candidate.Report {
 	return n.report(all[len(all)-1])
 }
 
-// CandidateReport returns a candidate's results across all nodes, or nil if this node does not have it.
+// CandidateReport returns the results of the rehearsal or canary with the given ID, summed over all nodes. It
+// returns nil if this node does not know that ID.
 func (n *Node) CandidateReport(id string) *candidate.Report {
 	if t := n.Gateway.Table().Candidate(id); t != nil {
 		return n.report(t)
@@ -82,7 +84,9 @@ func (n *Node) report(t *gateway.Candidate) *candidate.Report {
 	return r
 }
 
-// sumCounts returns a report with the counts of all routes on all nodes.
+// sumCounts builds the report for t by adding this node's request counts to the latest ones from the other nodes.
+// The report's Missing field lists the nodes that have sent none, or whose counts are not final although t has
+// ended.
 func (n *Node) sumCounts(t *gateway.Candidate) *candidate.Report {
 	rec, now := t.Record, time.Now()
 	r, over := candidate.NewReport(rec, now), rec.Over(now)
@@ -111,8 +115,8 @@ func (n *Node) sumCounts(t *gateway.Candidate) *candidate.Report {
 	return r
 }
 
-// followCandidates runs followCandidate for each candidate. Each gets its own goroutine, so that a slow write for one
-// does not delay the others.
+// followCandidates calls followCandidate for each rehearsal or canary that appears in the routing table, until ctx
+// is done. Each call has its own goroutine, so that a slow store write in one does not delay the others.
 func (n *Node) followCandidates(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()
@@ -134,7 +138,8 @@ func (n *Node) followCandidates(ctx context.Context) {
 	}
 }
 
-// followCandidate broadcasts this node's counts, and steers a canary, until the candidate ends.
+// followCandidate periodically sends this node's request counts for t to the other nodes. If t is a canary, it also
+// advances or aborts it. It returns once all nodes have received the final counts, t is removed, or ctx is done.
 func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 	id := t.Record.ID
 	defer n.Gateway.EndRehearsal(id)
@@ -169,7 +174,8 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 	}
 }
 
-// openGrace is how long after the end of a rehearsal its requests may take to finish.
+// openGrace is how long a rehearsal that has ended still waits for in-flight requests before its counts become
+// final.
 const openGrace = 2 * time.Second
 
 // finished reports whether candidate t has ended and its request counts are final. As a side effect, it stops t.Tally

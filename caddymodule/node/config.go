@@ -26,7 +26,7 @@ type Settings struct {
 	// starts.
 	ManualSchedules bool
 	Logger          *zap.Logger
-	// Fetch restricts the destinations of scripts.
+	// Fetch restricts the addresses that scripts can reach with fetch().
 	Fetch fetch.Policy
 	// Network, if set, replaces the real network for scripts, services and policies.
 	Network fetch.Network
@@ -91,7 +91,8 @@ func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
 		go c.node.Limiter.SaveOften(c.node.followed)
-		// Do not wait for Caddy to drain its requests, which may take indefinitely.
+		// Transfer leadership or leave the cluster on a timer, instead of waiting for the node to close. Closing happens
+		// only after Caddy has drained its requests, which has no time limit by default.
 		time.AfterFunc(c.stepDownDelay(), c.node.stepDown)
 	}
 	return nil
@@ -130,8 +131,9 @@ func (n *Node) Configure(c *Config) error {
 // Running reports whether a configuration has started. If so, loading another configuration is a reload.
 func (n *Node) Running() bool { return n.config() != nil }
 
-// config returns the configuration for the node's background work: the newest active one whose apps have all started,
-// or nil. If Caddy abandons that configuration because of a later error, config returns the previous one again.
+// config returns the configuration that the node's background work should use, or nil. This is the newest one that
+// has started all its apps and has not been canceled. If a reload fails after its apps have started, config
+// therefore falls back to the previous configuration.
 func (n *Node) config() *Config {
 	for _, c := range slices.Backward(*n.configs.Load()) {
 		if c.began.Load() && c.ctx.Err() == nil {
@@ -141,8 +143,8 @@ func (n *Node) config() *Config {
 	return nil
 }
 
-// Unconfigure removes a configuration that has ended. If c is the newest of several, it must have failed to start, so
-// the previous configuration is restored.
+// Unconfigure removes c from the node when Caddy unloads it. If c's settings are still in effect while an older
+// configuration remains, c was a failed reload, and the older configuration's settings are restored.
 func (n *Node) Unconfigure(c *Config) {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()

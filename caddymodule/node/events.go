@@ -10,8 +10,8 @@ import (
 // changeEvent is the Caddy event emitted for each applied resource change.
 const changeEvent = "dgate.change_applied"
 
-// announce emits the events for a change, running their handlers sequentially. Events omit resource values, because
-// they end up in logs and commands.
+// announce emits changeEvent for each user-facing resource in change, and waits for the event handlers. Events
+// identify the resource but omit its content, because handlers may pass event data to logs and external commands.
 func (c *Config) announce(change state.Change, version uint64) {
 	if !c.events.ShouldEmit(changeEvent) {
 		return

@@ -34,9 +34,10 @@ func (n *Node) stepDown() {
 	})
 }
 
-// stepDownDelay returns how long to wait before calling stepDown once Caddy begins to exit. With leave_on_exit,
-// stepDown leaves the cluster, after which requests can no longer write to the store. The delay therefore covers
-// shutdown_delay, plus exitTimeout for the last requests. If the node closes sooner, close calls stepDown itself.
+// stepDownDelay returns how long to wait before calling stepDown once Caddy begins to exit. It is zero unless both
+// leave_on_exit and shutdown_delay are set. A node that has left the cluster cannot write to the store, so it stays
+// a member while Caddy accepts requests (shutdown_delay) and the last ones finish (exitTimeout). If the node closes
+// sooner, Node.close calls stepDown itself.
 func (c *Config) stepDownDelay() time.Duration {
 	if c.Cluster == nil || !c.Cluster.LeaveOnExit {
 		return 0
@@ -48,9 +49,9 @@ func (c *Config) stepDownDelay() time.Duration {
 	return 0
 }
 
-// closeAtExit reports whether the process is exiting, and if so schedules the node to be closed last. Caddy releases
-// CertMagic's locks only after all configurations have stopped. The store must still be open then, or other nodes would
-// have to wait for the locks to expire.
+// closeAtExit reports whether the process is exiting, and if so defers closing the node to a [caddy.OnExit] hook.
+// Caddy releases CertMagic's locks only after all configurations have stopped. The store holds those locks and must
+// still be open then, or other nodes would have to wait for them to expire.
 func (n *Node) closeAtExit() bool {
 	if !caddy.Exiting() {
 		return false

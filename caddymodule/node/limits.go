@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// startLimits loads the rate limit counters, and saves and shares them until ctx ends.
+// startLimits loads the saved rate limit counters. It then starts goroutines that save the counters to disk and
+// exchange them with other nodes until ctx is done.
 func (n *Node) startLimits(ctx context.Context) {
 	keep := func(context.Context) {}
 	if !n.key.Memory {
@@ -29,8 +30,8 @@ func (n *Node) startLimits(ctx context.Context) {
 	n.background.Go(func() { n.Limiter.Share(ctx, others{n.Store, limitsSubject}) })
 }
 
-// mixed reports whether the cluster may have members that run an older release. Those members identify a rate limit by
-// its position in the list of steps.
+// mixed reports whether the cluster may have members whose release predates [state.LevelQuotas]. Those members
+// identify a rate limit by its position in a resource's list of policy steps.
 func (n *Node) mixed() bool { return n.Store.DB().UsedLevel() < state.LevelQuotas }
 
 // followUpgrade runs until all members are upgraded. Whenever the routing table changes, it records the position of

@@ -106,7 +106,8 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	m.node.Certs.Describe(out)
 }
 
-// Collect implements [prometheus.Collector]. A resource has series only from its first use until it is deleted.
+// Collect implements [prometheus.Collector]. The time series of a route, service or module appear when it is first
+// used, and disappear when it is deleted.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	g := m.node.Gateway
 	for name, s := range g.Routes() {

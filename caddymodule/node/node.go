@@ -99,7 +99,8 @@ type Node struct {
 	stepDownOnce sync.Once      // makes stepDown run only once
 }
 
-// New returns a node without opening anything.
+// New returns a node with its own rate limiter, outside the pool that [Acquire] uses. Its store stays closed until
+// [Node.Start] is called.
 func New(key Key) *Node { return newNode(key, ratelimit.New()) }
 
 func newNode(key Key, limiter *ratelimit.Limiter) *Node {
@@ -140,8 +141,8 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	return n
 }
 
-// newGateway returns a gateway whose scripts can read the node's secrets and environment variables. It is used for both
-// live traffic and replays.
+// newGateway returns a gateway whose scripts can read the node's secrets and environment variables. It creates both
+// the live gateway and the gateways on which rehearsals replay requests.
 func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	deps.Secrets = n.Data
 	o.Modules, o.Globals, o.Env = append(host.Modules(deps), test.Refused()), host.Globals(deps), n.env
@@ -211,8 +212,8 @@ func (n *Node) Open() bool {
 	}
 }
 
-// Opened returns the writer for scripts, opening the store if necessary. Canceling ctx does not abort the opening,
-// since other callers may still be waiting.
+// Opened opens the store if necessary, and returns a writer for it. If ctx is canceled, Opened returns early but the
+// store continues to open, since other callers may be waiting for it.
 func (n *Node) Opened(ctx context.Context) (*change.Writer, error) {
 	if n.Open() {
 		return n.Writer(), nil
@@ -257,8 +258,9 @@ func (n *Node) Unlock(ctx context.Context) {
 	n.unlocked(n.Keys.Unlock(ctx))
 }
 
-// unlocked logs the result of unlocking the data keys, and retries unusable certificates. It is called whenever the
-// data keys or the configuration change.
+// unlocked handles the result of decrypting the data keys, which encrypt secrets. It logs the result, and retries
+// the domain certificates whose private keys were unreadable. It is called whenever the data keys or the
+// configuration change.
 func (n *Node) unlocked(renewed int, err error) {
 	logger := n.logger()
 	n.Certs.Retry()

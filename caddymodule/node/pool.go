@@ -89,7 +89,8 @@ func KeyOf(dir string) (Key, error) {
 	return Key{Dir: dir}, err
 }
 
-// Directory expands the placeholders in an option's directory, and makes it absolute.
+// Directory expands the placeholders in dir and returns it as an absolute path. option is the configuration option
+// that dir came from, for error messages.
 func Directory(option, dir string) (string, error) {
 	dir, err := caddy.NewReplacer().ReplaceOrErr(dir, true, true)
 	if err == nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Cache purges are replicated through one record in the store, which lists the latest purges in order. Each running
-// node watches this record. Purges from before a node started do not matter, because its cache starts empty. A node
-// that has missed more purges than the record holds clears all cached responses.
+// purgesKey returns the key of the store record through which cache purges are replicated. The record lists the
+// latest purges in order, and each running node watches it. Purges from before a node started do not matter, because
+// its cache starts empty. A node that has missed more purges than the record holds clears all cached responses.
 
 func purgesKey() resource.Key { return resource.Key{Kind: state.Setting, Name: "purges"} }
 
@@ -61,8 +61,8 @@ func (n *Node) purges() (last []purge, version uint64, err error) {
 	return last, rec.Version, err
 }
 
-// watchPurges returns a function that applies other nodes' purges until its context ends. Earlier purges are skipped,
-// because the caches are still empty.
+// watchPurges returns a function that applies other nodes' cache purges until its context ends. Purges stored before
+// watchPurges was called are skipped, because this node is just starting and has cached nothing.
 func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	db := n.Store.DB()
 	changes := db.Subscribe(db.Applied())
@@ -90,8 +90,9 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	}, err
 }
 
-// purgeSince applies the purges in last that follow the one with ID done, and returns the newest ID. If unseen purges
-// may have been dropped from last, it clears the whole cache instead.
+// purgeSince applies the cache purges that this node has not seen, and returns the ID of the newest purge. last is
+// the stored list of recent purges, and done is the ID that was handled most recently. If unseen purges may have
+// been dropped from the list, it clears the whole cache instead.
 func (n *Node) purgeSince(last []purge, done string) string {
 	if len(last) == 0 {
 		return done

@@ -15,7 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// replayDeps lets the scripts of a rehearsal read the node's data, but change nothing and send no request.
+// replayDeps returns the host dependencies for scripts that run in a rehearsal. Such scripts can read the node's
+// data, but their writes are not stored and their outgoing requests fail.
 func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	data := moduledata.New(func(context.Context) (*change.Writer, error) {
 		return &change.Writer{Store: dryStore{n.Store}, Sealer: n.Keys}, nil
@@ -37,7 +38,8 @@ func (s dryStore) Propose(_ context.Context, ops ...state.Op) (state.Outcome, er
 	return s.DB().Simulate(ops), nil
 }
 
-// noRequests fails the requests of scripts in a rehearsal.
+// noRequests is the HTTP transport for scripts in a rehearsal. It fails every outgoing request, and marks the
+// outcome of the replayed request as undecided.
 type noRequests struct{}
 
 // RoundTrip implements [http.RoundTripper].

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// scheduledJobs is the prefix of a module's job name. It is followed by the module's namespace and name.
+	// scheduledJobs is the prefix of the job name of a scheduled module: "schedule/<namespace>/<module>".
 	scheduledJobs = "schedule/"
 	// doneRuns and failedRuns are prepended to a job name to form the key that records the result of its last run.
 	doneRuns, failedRuns = "done/", "failed/"
@@ -46,7 +46,8 @@ func (n *Node) scheduler() *schedule.Keeper {
 		},
 		Claimed: func(job, slot string) bool {
 			last, _, err := n.Store.LastRun(job)
-			// On error, treat the run as unclaimed. The scheduler then calls Once, which reports the error.
+			// If the last run cannot be read, report that no node has claimed this slot. The scheduler then tries to claim it
+			// with Store.Once, and reports any error from that call.
 			return err == nil && last >= slot
 		},
 		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
@@ -139,8 +140,9 @@ func (n *Node) followSchedules(ctx context.Context) {
 	n.scheduler().Follow(ctx)
 }
 
-// recordRun stores the result of a run, which [Node.Schedules] reports. It retries on errors, such as a missing leader.
-// After ctx is canceled, it makes one final attempt.
+// recordRun stores the result of a scheduled run for [Node.Schedules] to report. name is the job name prefixed with
+// doneRuns or failedRuns, and slot is the run's due time. It retries on errors, such as a missing leader. After ctx
+// is canceled, it makes one final attempt.
 func (n *Node) recordRun(ctx context.Context, name, slot string) {
 	for {
 		last := ctx.Err() != nil

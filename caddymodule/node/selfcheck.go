@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// compareTimeout bounds the wait for the self-checks of peers. A load balancer may allow a probe only a second.
+	// compareTimeout bounds the wait for the self-checks of peers. It is short because health probes wait for them, and
+	// a load balancer may time out a probe after one second.
 	compareTimeout = 500 * time.Millisecond
 	// rejoinTimeout bounds the wait for the leader or the peers in the startup probe.
 	rejoinTimeout = 2 * time.Second
@@ -25,7 +26,8 @@ const (
 	probeReuse = time.Second
 )
 
-// SelfCheck returns this node's faults. It makes no network calls.
+// SelfCheck returns this node's faults: unreadable secrets; modules, policies or routes that failed to load; and a
+// missing or unreachable leader. It makes no network calls.
 func (n *Node) SelfCheck() adminapi.Faults {
 	if !n.Open() {
 		return nil
@@ -93,7 +95,7 @@ func (n *Node) pool() string {
 	return "voters"
 }
 
-// serveSelfCheck responds to [Node.PeerChecks].
+// serveSelfCheck returns this node's [PeerCheck] to a peer that has called [Node.PeerChecks].
 func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	if !n.Open() {
 		return PeerCheck{}, nil
@@ -107,9 +109,9 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	return check, nil
 }
 
-// PeerChecks returns the self-checks of the peers that respond, by node ID. A peer of an earlier release has no
-// self-check and counts as healthy. An upgraded node with faults then compares worse than that peer and fails its
-// startup probe, which stops the rolling upgrade.
+// PeerChecks returns the self-checks of the peers that respond, by node ID. A peer whose release has no self-check
+// is reported as having no faults. As a result, a newly upgraded node with any fault fails its startup probe, which
+// stops the rolling upgrade.
 func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
@@ -148,8 +150,9 @@ type Comparison struct {
 	Unknown bool
 }
 
-// compare compares this node's faults with the self-checks of its peers. It ignores peers that have not applied the
-// given log index, because they may not have received the faulty resource yet.
+// compare compares this node's faults with the self-checks of its peers. since is the Raft log index at which this
+// node last saw its number of faults change. Peers that have not applied that index are ignored, because they may
+// not have received the faulty resource yet.
 func compare(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
 	c := Comparison{Faults: faults, Unknown: true}
 	serving, better := 1, 0
@@ -170,7 +173,7 @@ func compare(faults adminapi.Faults, since uint64, pool string, peers map[string
 	return c
 }
 
-// probes is the state of [Node.Compare] and [Node.Rejoined].
+// probes holds what [Node.Compare] and [Node.Rejoined] remember between health probes.
 type probes struct {
 	mu     sync.Mutex
 	faults int    // the number of faults at the last comparison
@@ -195,7 +198,8 @@ func (n *Node) Compare() Comparison {
 	return compare(faults, since, n.pool(), p.peers.get(func() map[string]PeerCheck { return n.PeerChecks(context.Background()) }))
 }
 
-// Rejoined calls [raftstorage.Node.Rejoined], and caches the result briefly.
+// Rejoined returns nil if this node has rejoined its cluster, as defined by [raftstorage.Node.Rejoined]. The result
+// is cached for probeReuse.
 func (n *Node) Rejoined() error {
 	return n.probes.rejoined.get(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), rejoinTimeout)

@@ -34,9 +34,9 @@ func (n *Node) CheckServing(ctx context.Context) error {
 	return err
 }
 
-// openedComplete is like [Node.Opened], but fails on a cluster member that has not caught up yet, whose documents and
-// secrets may be incomplete. Requests to routes are already rejected in that state, but scripts can also run outside
-// routes.
+// openedComplete is like [Node.Opened], but fails while this node is catching up with its cluster, because its
+// documents and secrets may be incomplete. The dgate handler already rejects requests in that state; this check
+// covers scripts that run outside that handler.
 func (n *Node) openedComplete(ctx context.Context) (*change.Writer, error) {
 	w, err := n.Opened(ctx)
 	if err != nil || n.Serving() {

@@ -27,7 +27,7 @@ func (n *Node) startStats(ctx context.Context) {
 	n.background.Go(func() { run(ctx) })
 }
 
-// serveStats responds to the query of another node.
+// serveStats responds to another node's query for this node's traffic statistics.
 func (n *Node) serveStats(_ context.Context, request []byte) (any, error) {
 	if !n.Open() {
 		return nil, resource.Errorf(resource.NoLeader, "this node is starting")
@@ -35,7 +35,8 @@ func (n *Node) serveStats(_ context.Context, request []byte) (any, error) {
 	return n.Stats.Respond(request)
 }
 
-// alerts implements [traffic.Node].
+// alerts implements [traffic.Node]. It supplies traffic reports with this node's unhealthy upstreams, expiring
+// certificates, API keys and nearly exhausted quotas.
 type alerts struct {
 	node *Node
 
@@ -81,13 +82,13 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 	return keys, err
 }
 
-// Limits on the scan for nearly exhausted quotas. Counters are stored by hash, so the scan must look up every
-// combination of consumer and limit.
+// Limits on the scan for nearly exhausted quotas. Rate limit counters are keyed by a hash that does not reveal their
+// consumer, so the scan must look up every combination of consumer and quota.
 const (
 	// maxQuotaChecks bounds the lookups for one namespace to about a second of work.
 	maxQuotaChecks = 2_000_000
-	// reusePerCheck is the cache lifetime that each lookup adds to a scan's result. Larger scans are thus repeated less
-	// often, which limits their cost to a few percent of a CPU core.
+	// reusePerCheck, multiplied by a scan's number of lookups, is how long its result is cached. Larger scans are thus
+	// repeated less often, which limits their cost to a few percent of a CPU core.
 	reusePerCheck = 100 * time.Microsecond
 	// maxReuse is the longest time that a result is cached. Scans with at most minReused lookups are not cached.
 	maxReuse  = time.Minute

@@ -29,7 +29,8 @@ func newStorage(n *Node) *Storage {
 	return &Storage{node: n, own: certstore.New(n.measured(), n.Keys)}
 }
 
-// backend is implemented by the local storage and by the client for another process.
+// backend is the certificate storage that [Storage] delegates to: either this process's store, or a client for
+// another process that has the store open.
 type backend interface {
 	certmagic.Storage
 	certmagic.TryLocker
@@ -39,7 +40,8 @@ type backend interface {
 // String names the storage in logs.
 func (s *Storage) String() string { return "dgate:" + s.node.key.String() }
 
-// use returns the backend, opening the store if no process has it open.
+// use returns the certificate storage to delegate an operation to. If another process has the store open, that is a
+// client for the process. Otherwise it is the local store, which use opens if necessary.
 func (s *Storage) use(ctx context.Context) (backend, error) {
 	if s.node.Open() {
 		return s.own, nil
@@ -93,7 +95,8 @@ func mustExist(key Key) error {
 	return nil
 }
 
-// serve makes the open store available to other processes.
+// serve lets other processes, such as `caddy storage export`, use the certificate storage while this process has the
+// store open.
 func (s *Storage) serve() {
 	if s.node.key.Memory {
 		return

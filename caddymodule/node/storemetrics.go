@@ -84,7 +84,7 @@ func (m *storeMetrics) collect(out chan<- prometheus.Metric, store *raftstorage.
 	m.apply.Collect(out)
 }
 
-// measuredStore records metrics for proposals.
+// measuredStore wraps the store to record the number, duration and results of writes (Raft proposals).
 type measuredStore struct {
 	*raftstorage.Node
 	metrics *storeMetrics

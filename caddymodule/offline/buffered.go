@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// buffered is one end of a [net.Pipe] whose writes do not block. As with a socket, a server can read a whole request
-// and respond before the client knows that its write has finished.
+// buffered wraps one end of a [net.Pipe] with a write buffer. A write to a plain pipe blocks until the other end
+// reads it. With the buffer it returns at once, as on a socket, so the client's write does not depend on when the
+// server reads the request and responds.
 type buffered struct {
 	net.Conn
 

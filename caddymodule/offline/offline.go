@@ -42,8 +42,8 @@ type Options struct {
 	Env map[string]string
 	// Logger receives the output and errors of modules. Default: they are discarded.
 	Logger *zap.Logger
-	// Settings supplies the limits, domains and variable names of a real configuration. Its cluster, network, proxy,
-	// policies and loggers are ignored.
+	// Settings lets the gateway use the script limits, allowed domains and allowed environment variables of a real
+	// configuration. The cluster, network, proxy, policies and loggers in Settings are ignored.
 	Settings node.Settings
 	// Directives lists the Caddy directives that "caddy" steps may use in addition to the defaults.
 	Directives handlers.Directives
@@ -144,7 +144,7 @@ func (g *Gateway) Explain(ctx context.Context, request explain.Request) (*explai
 	return handlers.Explain(ctx, app{g}, request)
 }
 
-// Tail returns the feed of requests and module output.
+// Tail returns the live feed of the gateway's requests and its modules' console output.
 func (g *Gateway) Tail() *tail.Hub { return g.node.Gateway.Tail }
 
 // RunScheduled runs the function `scheduled` of a module.
@@ -152,8 +152,8 @@ func (g *Gateway) RunScheduled(ctx context.Context, namespace, module string) er
 	return g.node.Gateway.RunScheduled(ctx, resource.MustKind("module").KeyOf(namespace, module), clock.Now())
 }
 
-// ServeHTTP serves a request as a site with the directive `dgate` does. The client's address is the first in the
-// header X-Forwarded-For, or 127.0.0.1.
+// ServeHTTP serves r like a Caddy site with the `dgate` directive. The client IP is taken from the first entry of
+// X-Forwarded-For, and defaults to 127.0.0.1.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
 	client, err := netip.ParseAddr(strings.TrimSpace(first))
@@ -206,8 +206,8 @@ func (app) Site(context.Context, []*resource.Module, string, *handlers.Limits) (
 var _ handlers.App = app{}
 
 // RemoveHealthChecks removes the health checks from a service whose upstreams are mocks. Active checks would send
-// unexpected requests. Passive ones count failures by address for the whole process, so they would affect other
-// gateways.
+// the mocks unexpected requests. Passive checks share their failure counts across the process by upstream address,
+// so a failing mock could mark another gateway's upstream as unhealthy.
 func RemoveHealthChecks(service *resource.Service) (err error) {
 	if len(service.Proxy) == 0 {
 		return nil

@@ -29,7 +29,8 @@ var fields = []struct {
 	{reflect.TypeFor[certmagic.Config](), "certCache", reflect.TypeFor[*certmagic.Cache]()},
 }
 
-// Check reports missing fields. If it fails, the other functions must not be called.
+// Check verifies that the linked versions of Caddy and CertMagic have every unexported field that this package
+// reads. If it returns an error, no other function of this package may be called.
 func Check() error {
 	var errs []error
 	for _, field := range fields {
@@ -69,7 +70,8 @@ func Client(issuer *caddytls.ACMEIssuer) *http.Client {
 	return (*http.Client)(inner.Elem().FieldByName("httpClient").UnsafePointer())
 }
 
-// IsManaged reports whether Caddy obtained a certificate, rather than loaded it.
+// IsManaged reports whether Caddy obtains and renews cert automatically, as opposed to loading a certificate that
+// the user supplied.
 func IsManaged(cert certmagic.Certificate) bool {
 	return reflect.ValueOf(cert).FieldByName("managed").Bool()
 }

@@ -15,11 +15,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// signingKey is both the name and the value of a secret. In a test run, all jwt policies verify tokens with it.
+// signingKey serves as both the name and the value of the secret that adaptGuards adds to the test gateway. All jwt
+// policies in that gateway verify tokens with it.
 const signingKey = "signing-key-of-the-dgate-module-test-run"
 
-// adaptGuards makes the guards in the copied resources work without real secrets or identity providers. It switches jwt
-// policies to signingKey and re-signs the request's tokens with that key, so that only their claims are checked.
+// adaptGuards makes the authentication policies in changes work without real secrets or identity providers. It
+// switches jwt policies to signingKey and re-signs the tokens in r's headers with that key, so that only their
+// claims are checked. If test.SkipGuards is set, it removes the access control policies instead.
 func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
 	g := guards{skip: test.SkipGuards}
 	for _, c := range changes {
@@ -53,11 +55,11 @@ type guards struct {
 	hasJWT bool // a jwt policy was adapted
 }
 
-// members is a JSON object.
+// members is a JSON object whose values are left undecoded.
 type members = map[string]json.RawMessage
 
-// adapt returns the steps in use with their jwt policies switched to signingKey. If g.skip is set, it removes the
-// guards instead.
+// adapt rewrites a JSON list of steps, such as a route's "use" field, so that its jwt policies verify with
+// signingKey. If g.skip is set, it removes the access control steps instead.
 func (g *guards) adapt(use json.RawMessage) (json.RawMessage, error) {
 	if use == nil {
 		return nil, nil

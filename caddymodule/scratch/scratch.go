@@ -27,13 +27,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Timeout limits a run, including its setup.
+// Timeout limits a call to [Run], including the setup of its gateway.
 const Timeout = 10 * time.Second
 
 // gatewaySlots limits the number of concurrent gateways, to bound memory use.
 var gatewaySlots = make(chan struct{}, 2) //nolint:gochecknoglobals // the limit is process-wide
 
-// logger discards its output; log entries are collected through the gateway's tail.
+// logger enables all levels but discards its output. [Run] collects the module's log lines from the gateway's live
+// event feed (package tail) instead.
 var logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.DebugLevel)).Named("dgate") //nolint:gochecknoglobals // a constant
 
 // Run serves a request as the gateway would if the module were stored. The module's writes are discarded.
@@ -112,10 +113,12 @@ func complete(ctx context.Context, gateway *offline.Gateway, route *resource.Rou
 	return err
 }
 
-// errAnswered stops the tail once the request is complete.
+// errAnswered is returned by the Watch callback in ask to stop watching once the test request has completed. It does
+// not indicate a failure.
 var errAnswered = errors.New("answered")
 
-// ask sends the request and collects its tail events until it is complete.
+// ask sends request to the gateway and waits for it to complete. It fills answer with the response, and with the log
+// lines and steps from the gateway's live event feed.
 func ask(ctx context.Context, gateway *offline.Gateway, request *http.Request, answer *adminext.ModuleTestResult) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -147,7 +150,8 @@ func ask(ctx context.Context, gateway *offline.Gateway, request *http.Request, a
 	return cmp.Or(err, context.Cause(ctx))
 }
 
-// serve passes the request to the gateway and recovers like net/http, because handlers panic to abort a response.
+// serve passes request to the gateway and copies the response into answer. Like net/http, it recovers from panics,
+// because handlers panic with [http.ErrAbortHandler] to abort a response.
 func serve(gateway *offline.Gateway, request *http.Request, answer *adminext.ModuleTestResult) (err error) {
 	var body shownBody
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &body}

@@ -38,7 +38,7 @@ func (*Storage) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "caddy.storage.dgate", New: func() caddy.Module { return new(Storage) }}
 }
 
-// Provision implements [caddy.Provisioner]. It opens nothing; the first use does.
+// Provision implements [caddy.Provisioner]. It does not open the store, which is opened on first use.
 func (s *Storage) Provision(ctx caddy.Context) (err error) {
 	if s.key, err = s.storeKey(ctx); err != nil {
 		return err

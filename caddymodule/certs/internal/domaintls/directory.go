@@ -52,7 +52,7 @@ func (d *Directory) Update(domains iter.Seq[*resource.Domain]) {
 	d.swap()
 }
 
-// swap publishes a new table built from the entries. The caller holds mu.
+// swap rebuilds the lookup table from d.entries, publishes it, and signals d.news. The caller must hold d.mu.
 func (d *Directory) swap() {
 	d.table.Store(newTable(d.entries))
 	select {
@@ -80,7 +80,8 @@ func (d *Directory) Retry() {
 	}
 }
 
-// entry parses a domain. before is its previous entry, or nil.
+// entry parses the patterns and the custom certificate of the domain res. It reuses what is unchanged in before,
+// which is the previous result for the same domain, or nil.
 func (d *Directory) entry(res *resource.Domain, before *entry) *entry {
 	if before != nil && before.res == res && before.err == nil {
 		return before
@@ -182,8 +183,9 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resour
 	return nil, resource.Key{}
 }
 
-// Elsewhere returns those names that are routed to a namespace other than key.Namespace, each mapped to the namespace
-// that gets its requests. key identifies a domain, whose certificate is not served for the returned names.
+// Elsewhere finds the hostnames in names whose requests are routed outside the namespace of the domain identified by
+// key. It maps each to the namespace that receives its requests. The domain's custom certificate is not served for
+// these hostnames.
 func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]string {
 	t := d.table.Load()
 	elsewhere := map[string]string{}
@@ -231,7 +233,7 @@ type Domain struct {
 	Version uint64
 	// TLS is the domain's tls field.
 	TLS string
-	// Exact lists its exact-name patterns.
+	// Exact lists the domain's patterns that are plain hostnames, with no wildcard or port.
 	Exact []string
 	// Prefetch is true if certificates for the names in Exact should be obtained in advance.
 	Prefetch bool
@@ -243,7 +245,7 @@ type Domain struct {
 	Err error
 }
 
-// Domain finds one domain.
+// Domain returns the domain with the given key, and reports whether it exists.
 func (d *Directory) Domain(key resource.Key) (Domain, bool) {
 	d.mu.Lock()
 	e := d.entries[key]
@@ -254,7 +256,7 @@ func (d *Directory) Domain(key resource.Key) (Domain, bool) {
 	return e.describe(), true
 }
 
-// Domains yields all domains, highest rank first.
+// Domains yields all domains in routing order, highest priority first.
 func (d *Directory) Domains() iter.Seq[Domain] {
 	return func(yield func(Domain) bool) {
 		for _, e := range d.table.Load().ranked {
@@ -278,7 +280,8 @@ func (e *entry) describe() Domain {
 	return d
 }
 
-// canonical normalizes a name for lookup.
+// canonical converts a hostname or IP address to the form used as a lookup key. Hostnames are lowercased and lose a
+// trailing dot.
 func canonical(name string) string {
 	if strings.IndexByte(name, ':') >= 0 {
 		return resource.CanonicalHost("[" + strings.Trim(name, "[]") + "]")

@@ -29,7 +29,7 @@ type Order struct {
 	Issuers string
 }
 
-// The windows of the limits.
+// The sliding windows over which certificate orders are counted.
 const (
 	hour = time.Hour
 	week = 7 * 24 * time.Hour
@@ -60,7 +60,8 @@ const (
 	perRegisteredDomain = "per_registered_domain"
 )
 
-// Limiter counts new certificates. It is safe for concurrent use.
+// Limiter counts orders for new certificates and rejects those that exceed its [Limits]. It is safe for concurrent
+// use.
 type Limiter struct {
 	limits atomic.Pointer[Limits]
 
@@ -71,10 +72,12 @@ type Limiter struct {
 	refused map[Refusal]uint64
 }
 
-// group identifies the orders that count against the same limit; its fields are those of [limit].
+// group identifies the orders that count against the same limit. It pairs an option name, such as per_namespace,
+// with the namespace or registered domain being counted ("" for per_hour).
 type group struct{ option, of string }
 
-// taken is a counted order. Its until field is when the order stops counting against the limit.
+// taken records a certificate order that [Limiter.Take] allowed, and the time when it stops counting against a
+// limit.
 type taken struct {
 	name  string
 	until time.Time
@@ -158,7 +161,7 @@ func (l *Limiter) Failed(name string) {
 	l.keep(g, slices.DeleteFunc(l.taken[g], func(t taken) bool { return t.name == name }))
 }
 
-// live prunes a group and returns the orders that still count.
+// live removes the orders in g that have left their time window, and returns the rest. The caller must hold l.mu.
 func (l *Limiter) live(g group, now time.Time) []taken {
 	all := l.taken[g]
 	ended := 0
@@ -169,7 +172,7 @@ func (l *Limiter) live(g group, now time.Time) []taken {
 	return all[ended:]
 }
 
-// keep replaces the orders of a group.
+// keep replaces the counted orders of g, and deletes the map entry if none are left. The caller must hold l.mu.
 func (l *Limiter) keep(g group, all []taken) {
 	if len(all) == 0 {
 		delete(l.taken, g)

@@ -66,7 +66,8 @@ func (l *Log) All() map[string]Record {
 // maxNames bounds how many names have a record.
 const maxNames = 1 << 17
 
-// change updates the record for name, evicting another if the log is full.
+// change calls the given function to modify the record for name, creating the record if necessary. If the log is
+// full, it first evicts another name's record.
 func (l *Log) change(name string, change func(*Record)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,7 +99,8 @@ func (l *Log) Obtaining(name string, now time.Time) {
 	l.change(name, func(r *Record) { r.Obtaining = now })
 }
 
-// GivenUp records that issuance has stopped for a reason not specific to name.
+// GivenUp marks issuance for name as no longer in progress, without recording a failure for name. It is used when
+// the failure is recorded for a group of names instead; see [Scopes].
 func (l *Log) GivenUp(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,8 +117,9 @@ func (l *Log) Obtained(name string) {
 	l.change(name, func(r *Record) { *r = Record{Leaf: r.Leaf} })
 }
 
-// Served records the certificate that was served in a handshake or found in storage. A newer certificate clears any
-// failure, since another node must have obtained it.
+// Served records leaf as the current certificate for name, after it was served in a handshake or found in storage.
+// If leaf is the first known certificate or expires later than the previous one, issuance has succeeded, possibly on
+// another node, so any recorded failure is cleared.
 func (l *Log) Served(name string, leaf *x509.Certificate) {
 	l.mu.RLock()
 	known := l.records[name].Leaf
@@ -138,8 +141,9 @@ var retryPauses = [...]time.Duration{
 	2 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 6 * time.Hour,
 }
 
-// Failed records a failed issuance for a name or scope, and returns the updated record. The next attempt is no
-// earlier than the issuer's retry time.
+// Failed records a failed issuance and returns the updated record. scope is one name or a group of names; see
+// [Scopes]. The next attempt is delayed according to retryPauses, or until the retry time in the issuer's message if
+// that is later.
 func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
 	l.change(scope, func(r *Record) {
 		r.Obtaining, r.Failed, r.Failure = time.Time{}, now, f
@@ -173,7 +177,8 @@ func (l *Log) Refused(name string, now time.Time, problem string, until time.Tim
 	})
 }
 
-// Reconsider clears failures that are not ACME problems, since a new configuration may have fixed their cause.
+// Reconsider ends the backoff for failures that no ACME server reported, such as network errors and local limits.
+// Call it after a reload, because the new configuration may have fixed their cause.
 func (l *Log) Reconsider() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -184,8 +189,9 @@ func (l *Log) Reconsider() {
 	}
 }
 
-// Waits reports whether issuance for name is in backoff, and returns the failure that caused the backoff. It checks all
-// [Scopes] of the name. A backoff no longer applies once the domain or the issuers have changed.
+// Waits reports whether issuance for name is in backoff, and returns the failure that caused the backoff. It checks
+// all [Scopes] of the name. version is the current store revision of the name's domain, and issuers identifies its
+// current issuers. A failure is ignored if either has changed since it was recorded.
 func (l *Log) Waits(name string, now time.Time, version uint64, issuers string) (Record, bool) {
 	for _, scope := range Scopes(name) {
 		r, _ := l.Get(scope)

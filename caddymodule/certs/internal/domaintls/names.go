@@ -5,10 +5,12 @@ import (
 	"sync/atomic"
 )
 
-// maxPatterns bounds the size of seenPatterns. Its entries come only from stored domains.
+// maxPatterns bounds the size of seenPatterns. Entries are derived from the patterns and certificates of stored
+// domains.
 const maxPatterns = 1 << 17
 
-// seenPatterns is a bounded set of names and of suffixes that begin with a dot.
+// seenPatterns is a bounded set of the hosts for which a domain has provided a certificate. Each entry is an exact
+// name, or a suffix such as ".example.com" that stands for a wildcard.
 type seenPatterns struct {
 	all   sync.Map // a set of strings
 	count atomic.Int64

@@ -12,7 +12,8 @@ import (
 // RateLimited is the ACME problem type for an exceeded rate limit.
 const RateLimited = "urn:ietf:params:acme:error:rateLimited"
 
-// everything is the scope of all names.
+// everything is the key under which a failure that affects all names is recorded, such as a rate limit on the ACME
+// account.
 const everything = "*"
 
 // Scopes returns the groups of names that an issuer's rejection of name may apply to. From narrowest to widest, they
@@ -24,7 +25,7 @@ func Scopes(name string) []string {
 	return []string{name, everything}
 }
 
-// isScope reports whether text is a scope wider than one name.
+// isScope reports whether text denotes a group of names ("*" or "*.example.com") rather than a single name.
 func isScope(text string) bool { return strings.HasPrefix(text, "*") }
 
 // registeredDomain returns the eTLD+1 of name: example.co.uk for a.b.example.co.uk. It returns "" if there is none,
@@ -71,7 +72,8 @@ func mentions(text, name string) bool {
 
 var retryAfter = regexp.MustCompile(`(?i)\bretry after (\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(?: ?UTC|Z)`)
 
-// RetryAfter returns the retry time in the text of a problem, or zero if there is none.
+// RetryAfter parses the "retry after <time>" phrase in an ACME error message. It returns the zero time if there is
+// none.
 func RetryAfter(problem string) time.Time {
 	found := retryAfter.FindStringSubmatch(problem)
 	if found == nil {

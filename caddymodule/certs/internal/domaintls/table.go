@@ -46,7 +46,8 @@ type table struct {
 	wild  map[string][]*entry // domains by the wildcard suffixes in their certificates, in rank order
 }
 
-// newTable ranks and indexes domains.
+// newTable sorts the domains in entries by priority, highest first, and indexes their patterns and custom
+// certificates.
 func newTable(entries map[resource.Key]*entry) *table {
 	t := &table{
 		ranked: slices.AppendSeq(make([]*entry, 0, len(entries)), maps.Values(entries)),
@@ -81,7 +82,8 @@ func newTable(entries map[resource.Key]*entry) *table {
 	return t
 }
 
-// index builds an index of all patterns, with the ranks of their domains.
+// index builds an index of the host patterns of all domains. A lookup in it yields the matching domain's position in
+// t.ranked.
 func (t *table) index() *hosts.Index {
 	var patterns []hosts.Ranked
 	for rank, e := range t.ranked {
@@ -92,7 +94,7 @@ func (t *table) index() *hosts.Index {
 	return hosts.NewIndex(patterns)
 }
 
-// owner returns the domain that requests for host are routed by, or nil.
+// owner returns the domain that selects the namespace for requests to host, or nil if no domain matches.
 func (t *table) owner(host string) *resource.Domain {
 	if rank, ok := t.hosts().Find(host); ok {
 		return t.ranked[rank].res
@@ -100,7 +102,7 @@ func (t *table) owner(host string) *resource.Domain {
 	return nil
 }
 
-// ruling is a domain's decision on issuance for one of its patterns.
+// ruling records whether certificates may be issued for a host pattern, and which domain determined that.
 type ruling struct {
 	*entry
 	allows bool
@@ -114,7 +116,7 @@ func decide(rulings map[string]ruling, text string, e *entry, allows bool) {
 	}
 }
 
-// enterOwn indexes the certificate of a domain by the names in it.
+// enterOwn adds domain e to t.named and t.wild under the names in its custom certificate, if it has one.
 func (t *table) enterOwn(e *entry) {
 	if e.own == nil {
 		return
@@ -128,7 +130,7 @@ func (t *table) enterOwn(e *entry) {
 	}
 }
 
-// namesOf returns a certificate's DNS names and IP addresses, normalized like hosts.
+// namesOf returns a certificate's DNS names and IP addresses, in the same canonical form as the hosts of requests.
 func namesOf(cert *tls.Certificate) []string {
 	var names []string
 	for _, name := range cert.Leaf.DNSNames {
@@ -196,8 +198,8 @@ func (t *table) own(name string, now time.Time) *entry {
 	return exact
 }
 
-// pick returns the best candidate for name, or nil, and reports whether its certificate is usable and currently
-// valid.
+// pick returns the domain among candidates whose custom certificate should be served for name, or nil. It prefers
+// the first with a usable, currently valid certificate, and valid reports whether it found one.
 func (t *table) pick(candidates []*entry, name string, now time.Time) (first *entry, valid bool) {
 	for _, e := range candidates {
 		if !e.matches(name) || !t.routes(e, name) {
