@@ -11,7 +11,12 @@ import (
 type pairs struct {
 	list  []pair
 	write func(rawQuery string) // receives the query string after each change; may be nil
+	index map[string][]int      // positions by name; built on demand and discarded after each change
 }
+
+// maxScanned is the largest number of parameters that is searched without an index. The client chooses the number, so
+// reading every parameter by name must not take quadratic time.
+const maxScanned = 32
 
 // pair is one query parameter. raw is its original "name=value" text, or empty if a script has set the parameter.
 type pair struct {
@@ -37,21 +42,42 @@ func parsePairs(query string) []pair {
 	return list
 }
 
-func (p *pairs) get(name string) (string, bool) {
-	for i := range p.list {
-		if p.list[i].name == name && !p.list[i].bad {
-			return p.list[i].value, true
+// positions returns the positions of the well-formed parameters with the given name.
+func (p *pairs) positions(name string) []int {
+	if p.index == nil {
+		p.index = make(map[string][]int)
+		for i, q := range p.list {
+			if !q.bad {
+				p.index[q.name] = append(p.index[q.name], i)
+			}
 		}
+	}
+	return p.index[name]
+}
+
+// first returns the position of the first well-formed parameter with the given name, or -1.
+func (p *pairs) first(name string) int {
+	if len(p.list) <= maxScanned {
+		return slices.IndexFunc(p.list, func(q pair) bool { return q.name == name && !q.bad })
+	}
+	if at := p.positions(name); len(at) > 0 {
+		return at[0]
+	}
+	return -1
+}
+
+func (p *pairs) get(name string) (string, bool) {
+	if i := p.first(name); i >= 0 {
+		return p.list[i].value, true
 	}
 	return "", false
 }
 
 func (p *pairs) values(name string) []string {
-	var values []string
-	for i := range p.list {
-		if p.list[i].name == name && !p.list[i].bad {
-			values = append(values, p.list[i].value)
-		}
+	at := p.positions(name)
+	values := make([]string, len(at))
+	for n, i := range at {
+		values[n] = p.list[i].value
 	}
 	return values
 }
@@ -60,7 +86,7 @@ func (p *pairs) values(name string) []string {
 func (p *pairs) names() []string {
 	var names []string
 	for i := range p.list {
-		if !p.list[i].bad && !slices.Contains(names, p.list[i].name) {
+		if p.first(p.list[i].name) == i {
 			names = append(names, p.list[i].name)
 		}
 	}
@@ -96,6 +122,7 @@ func (p *pairs) delete(name string) {
 }
 
 func (p *pairs) changed() {
+	p.index = nil
 	if p.write != nil {
 		p.write(p.raw())
 	}

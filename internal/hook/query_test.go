@@ -2,6 +2,7 @@ package hook_test
 
 import (
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -29,5 +30,19 @@ func TestQueryOfClients(t *testing.T) {
 				t.Errorf("got %s, error %v, want %s", w.Body, err, tt.want)
 			}
 		})
+	}
+}
+
+// Long queries are indexed. They must behave like short ones, also after a change.
+func TestQueryIndex(t *testing.T) {
+	const code = `const p = q.query, seen = [p.keys(), p.getAll("a")];
+		p.delete("x"); seen.push(p.a); p.set("a", "3"); seen.push(p.a); p.add("b", "4"); s.json([...seen, p.has("x"), p])`
+	const want = `[["x","a","y"],["1","2"],"1","3",false,{"a":"3","y":"","b":"4"}]`
+	for _, n := range []int{1, 100} {
+		r := httptest.NewRequest("GET", "/?a=%zz&x&a=1&a=2"+strings.Repeat("&y", n), nil)
+		w, err := serve(t, newPool(t, handlerModule(code), js.Limits{}), r)
+		if err != nil || w.Body.String() != want {
+			t.Errorf("%d: got %s, error %v, want %s", n, w.Body, err, want)
+		}
 	}
 }

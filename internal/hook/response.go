@@ -215,7 +215,8 @@ var responseMethods = map[string]method{
 		if s := f.s.status; s >= 300 && s <= 399 {
 			status = s
 		}
-		f.redirectTo(redirectArgs(f, "redirect", call, &status), status)
+		target := redirectArgs(f, "redirect", call, &status)
+		f.redirectTo(target, status)
 		return goja.Undefined()
 	}},
 	"redirectPermanent": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
