@@ -75,3 +75,11 @@ func TestLegacyAccessors(t *testing.T) {
 		"invalid":   {`try { ({}).__defineGetter__("x") } catch (e) { return e.name }`, "TypeError"},
 	})
 }
+
+func TestSplitLimit(t *testing.T) {
+	got := eval(t, `export function requestHandler() { const s = "x".repeat(5000002); let calls = 0;
+		return [2, -1, 1e9, { valueOf: () => calls++ ? -1 : 3 }].map((n) => { try { return s.split("x", n).length } catch (e) { return e.name } }).join() }`)
+	if want := "2,RangeError,RangeError,3"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

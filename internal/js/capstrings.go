@@ -203,7 +203,14 @@ func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 	if isObject(separator) {
 		vm.checkLength(name, s, maxArray)
 	}
-	if !goja.IsUndefined(separator) && goja.IsUndefined(call.Argument(1)) && strings.Count(s.String(), separator.String()) > maxArray {
+	if limit := call.Argument(1); !goja.IsUndefined(limit) {
+		limit = limit.ToNumber() // only once, because valueOf may return a different number each time
+		call.Arguments = []goja.Value{separator, limit}
+		if n := limit.ToInteger(); n >= 0 && n <= maxArray {
+			return
+		}
+	}
+	if !goja.IsUndefined(separator) && strings.Count(s.String(), separator.String()) > maxArray {
 		vm.Throw(&RangeError{fmt.Sprintf("split: more than %d parts", maxArray)})
 	}
 }

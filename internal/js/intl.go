@@ -2,6 +2,7 @@ package js
 
 import (
 	"os"
+	"path"
 	"strconv"
 	"strings"
 	"sync"
@@ -94,7 +95,9 @@ func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
 var zones sync.Map //nolint:gochecknoglobals // a cache
 
 func loadZone(name string) (*time.Location, error) {
-	if zone, ok := zones.Load(name); ok {
+	// The file system accepts many spellings of a name, such as Europe//Berlin. Only the latest one is cached.
+	key := strings.ToLower(path.Clean(name))
+	if zone, ok := zones.Load(key); ok && zone.(*time.Location).String() == name {
 		return zone.(*time.Location), nil
 	}
 	if strings.EqualFold(name, "utc") || strings.EqualFold(name, "gmt") {
@@ -108,7 +111,7 @@ func loadZone(name string) (*time.Location, error) {
 	}
 	zone, err := time.LoadLocation(name)
 	if err == nil {
-		zones.Store(name, zone)
+		zones.Store(key, zone)
 	}
 	return zone, err
 }

@@ -50,6 +50,7 @@ func TestURLSearchParams(t *testing.T) {
 		"too little":    {Code: `new URLSearchParams().append("a")`, Err: `TypeError: URLSearchParams.append: not enough arguments, expected 2, got 1`},
 		"forEach":       {Code: `const l = []; new URLSearchParams("a=1&b=2").forEach((v, k) => l.push(k + v)); return l`, Want: `["a1","b2"]`},
 		"nothing":       {Code: `return String(new URLSearchParams())`, Want: `""`},
+		"holes":         {Code: `return String(new URLSearchParams([new Array(2), ["é", 1n]]))`, Want: `"undefined=undefined&%C3%A9=1"`},
 		"bad pairs":     {Code: `new URLSearchParams([["a"]])`, Err: `TypeError: URLSearchParams: expected pairs of name and value`},
 		"a bad forEach": {Code: `new URLSearchParams().forEach(undefined)`, Err: `TypeError: URLSearchParams.forEach: expected a function, got undefined`},
 		"another this":  {Code: `URLSearchParams.prototype.get.call({}, "a")`, Err: `TypeError: this method must be called on a URLSearchParams`},

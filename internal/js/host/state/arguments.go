@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -50,18 +51,32 @@ func (a *arguments) object(i int, expected string) properties {
 	return properties{a, obj}
 }
 
-// options returns an optional object argument.
-func (a *arguments) options(i int) properties {
+// options returns an optional object argument with the given option.
+func (a *arguments) options(i int, name string) properties {
 	if native.Missing(a.call.Argument(i)) {
 		return properties{a, nil}
 	}
-	return a.object(i, "{ option: value }")
+	return a.object(i, "{ option: value }").expect(name)
 }
 
 // properties reads the properties of an object argument. If obj is nil, every property is treated as missing.
 type properties struct {
 	*arguments
 	obj *goja.Object
+}
+
+// expect logs a warning if the object has a property other than the given ones. Metadata is allowed too, so that a
+// script can write back what it has read.
+func (p properties) expect(names ...string) properties {
+	for _, key := range p.obj.Keys() {
+		metadata := (key == "createdAt" || key == "updatedAt" || key == "version") && (p.get("createdAt") != nil || p.get("id") != nil)
+		if !metadata && !slices.Contains(names, key) {
+			// The message omits the key, because WarnOnce keeps every distinct message in memory.
+			js.WarnOnce(p.vm, p.what+": an unknown property is ignored: expected only "+strings.Join(names, ", "))
+			break
+		}
+	}
+	return p
 }
 
 // get returns a property, or nil if it is missing, undefined or null.

@@ -47,7 +47,7 @@ type module struct{ store Store }
 // getDocument implements getDocument(id, collection, {namespace}), which resolves to the document or null.
 func (m module) getDocument(a *arguments) goja.Value {
 	key := Key{ID: a.name(0, "id of a document"), Collection: a.name(1, "name of a collection")}
-	key.Namespace = a.options(2).text("namespace", a.namespace)
+	key.Namespace = a.options(2, "namespace").text("namespace", a.namespace)
 	var doc *resource.Document
 	var ok bool
 	a.read(func(ctx context.Context) (err error) {
@@ -62,7 +62,7 @@ func (m module) getDocument(a *arguments) goja.Value {
 
 // getDocuments implements getDocuments({collection, limit, offset, namespace}), which resolves to an array.
 func (m module) getDocuments(a *arguments) goja.Value {
-	q := a.object(0, "{ collection, limit, offset }")
+	q := a.object(0, "{ collection, limit, offset }").expect("collection", "namespace", "limit", "offset")
 	page := Page{
 		Collection: q.required("collection"),
 		Namespace:  q.text("namespace", a.namespace),
@@ -84,8 +84,8 @@ func (m module) getDocuments(a *arguments) goja.Value {
 
 // deleteDocument implements deleteDocument({id, collection}, {ifVersion}), which resolves to its first argument.
 func (m module) deleteDocument(a *arguments) goja.Value {
-	o := a.object(0, "{ id, collection }")
-	key, cond := o.key(a.namespace), a.options(1).condition()
+	o := a.object(0, "{ id, collection }").expect("id", "collection", "namespace", "data", "expiresAt")
+	key, cond := o.key(a.namespace), a.options(1, "ifVersion").condition()
 	return write(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteDocument(ctx, key, cond)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
@@ -94,7 +94,7 @@ func (m module) deleteDocument(a *arguments) goja.Value {
 // getCollection implements getCollection(name, {namespace}), which resolves to the collection.
 func (m module) getCollection(a *arguments) goja.Value {
 	name := a.name(0, "name of a collection")
-	namespace := a.options(1).text("namespace", a.namespace)
+	namespace := a.options(1, "namespace").text("namespace", a.namespace)
 	var c *resource.Collection
 	a.read(func(ctx context.Context) (err error) {
 		c, err = m.store.Collection(ctx, a.namespace, namespace, name)
@@ -106,7 +106,7 @@ func (m module) getCollection(a *arguments) goja.Value {
 // addCollection implements addCollection({name, schema, type, visibility, tags}), which resolves to the stored
 // collection.
 func (m module) addCollection(a *arguments) goja.Value {
-	o := a.object(0, "{ name, schema, visibility }")
+	o := a.object(0, "{ name, schema, visibility }").expect("name", "namespace", "schema", "type", "visibility", "tags")
 	o.own(a.namespace)
 	c := &resource.Collection{
 		Namespace: a.namespace, Name: o.required("name"), Schema: o.json("schema"),

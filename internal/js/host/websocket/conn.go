@@ -23,6 +23,9 @@ import (
 // hook call has ended.
 const closeTimeout = 3 * time.Second
 
+// maxQueued limits the number of messages in the send queue, because even an empty message uses memory.
+const maxQueued = 1_000_000
+
 // message is a data message, or the peer's close frame.
 type message struct {
 	kind   websocket.MessageType
@@ -104,9 +107,12 @@ func (c *conn) send(m message) error {
 	if c.buffered.Load()+size > c.limit {
 		return &js.RangeError{Message: fmt.Sprintf("WebSocket.send: more than %d bytes would be unsent (limit body): send less, or wait for bufferedAmount to fall", c.limit)}
 	}
-	c.buffered.Add(size)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if len(c.queue) >= maxQueued {
+		return &js.RangeError{Message: fmt.Sprintf("WebSocket.send: more than %d messages would be unsent: send fewer at once", maxQueued)}
+	}
+	c.buffered.Add(size)
 	c.queue = append(c.queue, m)
 	c.signal()
 	return nil

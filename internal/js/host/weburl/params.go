@@ -1,6 +1,7 @@
 package weburl
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strings"
@@ -117,7 +118,9 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 		if !ok || native.Missing(pair.Get("length")) || pair.Get("length").ToInteger() != 2 {
 			c.vm.ThrowType("URLSearchParams: expected pairs of name and value")
 		}
-		list = append(list, param{pair.Get("0").String(), pair.Get("1").String()})
+		// Get returns nil for a hole in an array.
+		name, value := cmp.Or(pair.Get("0"), goja.Undefined()), cmp.Or(pair.Get("1"), goja.Undefined())
+		list = append(list, param{name.String(), value.String()})
 		return true
 	})
 	return list
