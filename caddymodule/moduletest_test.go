@@ -113,3 +113,33 @@ func TestEndless(t *testing.T) {
 		t.Errorf("%+v", result)
 	}
 }
+
+func TestFailedReload(t *testing.T) {
+	path := write(t, `import { clock, test } from "dgate/test";
+if (new Date().getFullYear() > 2100) throw new Error("too late");
+test("overflows", () => { clock.set(new Date("2150-01-01")); const f = () => 1 + f(); f(); });
+test("next", () => {});
+`)
+	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
+	if len(result.Tests) != 2 || result.Tests[1].Err == nil || !strings.HasPrefix(result.Tests[1].Err.Error(), "not run") {
+		t.Errorf("%+v", result)
+	}
+}
+
+func TestUnknownStateOptionWarns(t *testing.T) {
+	path := write(t, `import { test } from "dgate/test";
+import { addDocument } from "dgate/state";
+const add = (options) => addDocument({ id: "a", collection: "c", data: 1, version: 1 }, options).catch(() => {});
+test("known", () => add({ ifVersion: 0 }));
+test("unknown", () => add({ ifversion: 0 }));
+test("again", () => add({ version: 0 }));
+`)
+	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
+	var lines []int
+	for _, test := range result.Tests {
+		lines = append(lines, len(test.Lines))
+	}
+	if !slices.Equal(lines, []int{0, 1, 0}) || !strings.Contains(result.Tests[1].Lines[0].Text, "expected only ifVersion") {
+		t.Errorf("%+v", result)
+	}
+}

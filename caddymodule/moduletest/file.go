@@ -139,11 +139,15 @@ func (f *file) list(ctx context.Context) (tests []test.Test, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return tests, json.Unmarshal([]byte(v.String()), &tests)
+	err = json.Unmarshal([]byte(v.String()), &tests)
+	return tests, err
 }
 
 // run runs the test with the given index, after resetting the clock and the rate limits.
 func (f *file) run(ctx context.Context, number int) error {
+	if f.vm == nil {
+		return errors.New("not run: the file could not be reloaded after an earlier test failed")
+	}
 	clock.Reset()
 	for _, g := range f.gateways {
 		g.resetLimits()

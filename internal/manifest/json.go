@@ -29,7 +29,8 @@ func (m *member) text() (text string, ok bool) {
 	if m == nil || len(m.value) == 0 || m.value[0] != '"' {
 		return "", false
 	}
-	return text, json.Unmarshal(m.value, &text) == nil
+	err := json.Unmarshal(m.value, &text)
+	return text, err == nil
 }
 
 // object joins members.

@@ -187,7 +187,8 @@ func valuesOf(obj resource.Object) (values map[string]json.RawMessage, err error
 	if err != nil {
 		return nil, err
 	}
-	return values, json.Unmarshal(data, &values)
+	err = json.Unmarshal(data, &values)
+	return values, err
 }
 
 // asDuration writes nanoseconds for people.
