@@ -84,8 +84,8 @@ type App struct {
 
 	// Caddy directives that resources may use in the `caddy` policy, in addition to those that are always
 	// allowed: basic_auth, encode, error, header, log_append, log_skip, method, redir, request_body,
-	// request_header, respond, rewrite and uri. `*` allows all. Anyone who can write resources gains their
-	// capabilities: file_server reads files, and forward_auth and reverse_proxy reach any address that
+	// request_header, respond, rewrite and uri. `*` allows all. Anyone who can write resources can use the
+	// allowed directives: file_server reads files, and forward_auth and reverse_proxy reach any address that
 	// this node can. Default: none.
 	Directives []string `json:"directives,omitempty"`
 

@@ -121,7 +121,7 @@ func rewrite(w Written, posix bool) (source, problem string) {
 }
 
 // extension reports whether supported nonstandard syntax begins at the current position: a comment, an atomic group or
-// a conditional. Earlier releases accepted these only after a lookaround or a backreference. To track that condition,
+// a conditional. As in earlier releases, these are accepted only if a lookaround or \1 occurs earlier. To track that,
 // extension must be called at every position outside a character class.
 func (t *translator) extension() bool {
 	t.looked = t.looked || t.peek("(?=") || t.peek("(?!") || t.peek("(?<=") || t.peek("(?<!") || t.peek(`\1`)

@@ -91,7 +91,7 @@ type session struct {
 	users    int              // locks that are held or being acquired
 	unused   time.Time        // when users was last decremented
 	live     map[string]bool  // holder.Attempt IDs of the locks that are held or being acquired
-	doubtful map[string]doubt // unused locks that may need releasing, by holder.Attempt
+	doubtful map[string]doubt // locks that an incomplete Acquire or Unlock may have left held, keyed by holder.Attempt
 }
 
 // doubt is a lock that may still be stored as held by this node, because an Acquire or Unlock did not complete.
