@@ -117,7 +117,7 @@ func TestEndless(t *testing.T) {
 func TestFailedReload(t *testing.T) {
 	path := write(t, `import { clock, test } from "dgate/test";
 if (new Date().getFullYear() > 2100) throw new Error("too late");
-test("overflows", () => { clock.set(new Date("2150-01-01")); const f = () => 1 + f(); f(); });
+test("overflows", () => { clock.set(new Date("2150-01-01")); const f = () => f() + 1; f(); });
 test("next", () => {});
 `)
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
