@@ -111,6 +111,16 @@ services:
                 - local v = kong.request.get_header("x-token") if v == nil or v == "" or v:find("^%s*$") then kong.service.request.clear_header("x-token") end
       - { name: uri, paths: ['~/uri/(?<id>\d+)/(.*)'], plugins: [{ name: request-transformer, config: { replace: { uri: "/v2/$(uri_captures.id)/x/$(uri_captures[2])" } } }] }
       - { name: loose, paths: ['~/loose/v(?<n>\d+)'], plugins: [{ name: request-transformer, config: { replace: { uri: "/$(uri_captures['n'])/x" } } }] }
+      - name: below
+        paths: ['~/below/?(?<rest>[.a-z][^/]*/.*)$']
+        plugins: [{ name: proxy-cache }, { name: request-transformer, config: { replace: { uri: "/public/$(uri_captures.rest)" } } }]
+      - name: tenant
+        paths: [/tenant]
+        plugins:
+          - { name: correlation-id, config: { header_name: X-Id, echo_downstream: true } }
+          - { name: rate-limiting, config: { hour: 1, limit_by: header, header_name: host } }
+          - { name: request-transformer, config: { add: { headers: ["X-Tenant:$(headers.host)"] } } }
+      - { name: down, paths: [/down], plugins: [{ name: request-termination }, { name: response-transformer, config: { add: { headers: ["Retry-After:5"] } } }] }
       - { name: text, paths: ['~/files/[^/]+\.txt$'], plugins: [{ name: key-auth }] }
       - { name: files, paths: [/files] }
       - { name: host, paths: [/host], hosts: ["shop.*"], preserve_host: true }
@@ -237,8 +247,21 @@ func testImportKong(t *testing.T, deny bool) {
 		{"GET /lua?a=1", "", 200, "X-Token=|query=b=1"},
 		{"GET /uri/7/a%2Fb/c?q", "", 200, "path=/v2/7/x/a%2Fb/c|query=q"},
 		{"GET /loose/v12abc", "", 200, "path=/12/x"},
+		{"GET /loose/v%31", "", 400, ""},
+		{"GET /below/a%20b/c%2Fd?e=%20", "X-N: 1", 200, "path=/public/a%20b/c%2Fd"},
+		{"GET /below/a%20b/c%2Fd?e=%20", "X-N: 2", 200, "X-N=1"},
+		{"GET /below/%61/b", "", 400, ""},
+		{"GET /below/a%2Fb?/", "", 400, ""},
+		{"GET /below../x", "", 200, "path=/public/x"},
+		{"GET /tenant", "Host: a.example", 200, "X-Tenant=a.example"},
+		{"GET /tenant?header=X-Id:7", "Host: b.example|X-Id: 7", 200, "X-Tenant=b.example|<X-Id=7"},
+		{"GET /tenant", "Host: b.example|X-Id: 7", 429, "<X-Id=7"},
+		{"GET /down", "", 503, "<Retry-After=5"},
+		{"GET /key?apikey=short&apikey=short", "", 200, "query=|" + user + "=ada"},
+		{"GET /key?apikey=short&apikey=bob-key-0123456789", "", 401, ""},
 		{"GET /files/a.png", "", 200, "path=/a.png"},
-		{"GET /files/a%0A.%74xt", "", 401, ""},
+		{"GET /files/a%0A.txt", "", 401, ""},
+		{"GET /files/a%0A.%74xt", "", 400, ""},
 		{"GET /files/a%2Fb.txt", "", 404, ""},
 		{"GET /files//a.txt", "", 400, ""},
 		{"GET /files/x/../a.txt", "", 400, ""},
@@ -276,5 +299,43 @@ func testImportKong(t *testing.T, deny bool) {
 	}
 	if response := g.do(harness.Request{URL: "/id"}); len(response.Header.Get("X-Id")) != 36 || !strings.Contains(response.Body, response.Header.Get("X-Id")) {
 		t.Errorf("a generated ID:\n%s", response)
+	}
+}
+
+func TestImportKongBehindProxy(t *testing.T) {
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	for proxies, trusted := range map[string]bool{"private_ranges": true, "192.0.2.1": false} {
+		g := startGateway(t, strings.Replace(caddyfile, "{", "{\nservers {\ntrusted_proxies static "+proxies+"\n}", 1))
+		if code, out := g.importKong(`{_format_version: "3.0", services: [{url: "` + up.URL + `", routes: [{paths: [/a]}, {paths: [/tls], protocols: [https]}]}]}`); code != 0 {
+			t.Fatal(out)
+		}
+		for _, scheme := range []string{"http", "https"} {
+			header := http.Header{"X-Forwarded-Proto": {scheme}, "X-Forwarded-Port": {"443"}}
+			if response := g.do(harness.Request{URL: "/tls", Header: header}); (response.Status == http.StatusOK) != (trusted && scheme == "https") {
+				t.Errorf("%s, trusted %t:\n%s", scheme, trusted, response)
+			}
+			if response := g.do(harness.Request{URL: "/a", Header: header}); strings.Contains(response.Body, `"443"`) != trusted {
+				t.Errorf("the port, trusted %t:\n%s", trusted, response)
+			}
+		}
+	}
+}
+
+// The steps that move to a route must leave the credentials for those of its service.
+func TestImportKongKeepsOwnRoute(t *testing.T) {
+	up, g := harness.NewUpstream(t, "up", harness.HTTP), startGateway(t, caddyfile)
+	for _, version := range []string{"1", "2"} {
+		if code, out := g.importKong(`{_format_version: "3.0", consumers: [{username: a, basicauth_credentials: [{username: a, password: b}]}],
+  services: [{name: s, url: "` + up.URL + `", routes: [{paths: [/a]}], plugins: [{name: basic-auth, config: {hide_credentials: true}},
+    {name: request-transformer, config: {remove: {headers: [authorization, X-V` + version + `]}}}]}]}`); code != 0 {
+			t.Fatal(out)
+		}
+		if version == "1" {
+			g.cli("route", "create", "mine", "paths=/mine", "service=s")
+		}
+		response := g.do(harness.Request{URL: "/mine", Header: http.Header{"Authorization": {"Basic YTpi"}}})
+		if response.Status != http.StatusOK || strings.Contains(response.Body, "YTpi") || g.do(harness.Request{URL: "/mine"}).Status != http.StatusUnauthorized {
+			t.Errorf("import %s:\n%s", version, response)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -143,6 +144,16 @@ func TestImportKongAgainstModel(t *testing.T) {
 			var echo harness.Echo
 			if response.Status == http.StatusOK && json.Unmarshal([]byte(response.Body), &echo) == nil {
 				got = echo.Path
+			}
+			// Kong decodes unreserved characters first, so encoding one must not lead to another upstream path.
+			if last := len(request.URL) - 1; request.URL[last] != '/' {
+				twin, seen := request, harness.Echo{}
+				twin.URL = fmt.Sprintf("%s%%%X", request.URL[:last], request.URL[last])
+				_ = json.Unmarshal([]byte(g.do(twin).Body), &seen)
+				// A repetition may end before the escape, and leave it in the path.
+				if path, _ := url.PathUnescape(seen.Path); path != "" && path != got && path != got+"/"+request.URL[last:] {
+					t.Fatalf("seed %d: %v: got %s, want %s\n%s", seed, twin, path, got, text)
+				}
 			}
 			if slices.Contains(want, got) || slices.Contains(want, strings.TrimSuffix(got, "/")+"/?") {
 				continue

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -163,6 +164,9 @@ func (im *importer) storeKong(cmd *cobra.Command, source string, files []kong.Fi
 	if err := target.identify(cmd.Context(), reimport.Kong, source, result.Objects); err != nil {
 		return nil, err
 	}
+	if err := target.checkUnsetKeys(result); err != nil {
+		return nil, err
+	}
 	change, err := im.reconcile(cmd.Context(), target, result.Objects)
 	if err != nil {
 		return nil, err
@@ -180,6 +184,22 @@ func (im *importer) storeKong(cmd *cobra.Command, source string, files []kong.Fi
 		return result, err
 	}
 	return result, exitError{code: exitIncomplete}
+}
+
+// checkUnsetKeys keeps a forgotten variable from revoking a key: its consumer must not end up with fewer valid keys.
+func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
+	count := map[string]int{}
+	for _, k := range reimport.All[*resource.APIKey](result.Objects) {
+		count[k.Consumer]++
+	}
+	for _, k := range reimport.All[*resource.APIKey](t.stored) {
+		if name := result.UnsetKeys[k.Consumer]; name != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
+			if count[k.Consumer]--; count[k.Consumer] < 0 {
+				return fmt.Errorf("consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file", k.Consumer, name)
+			}
+		}
+	}
+	return nil
 }
 
 // checkKong returns the server's objections, with their lines.

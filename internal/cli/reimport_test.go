@@ -151,3 +151,21 @@ func TestImportOpenAPIDenyByDefault(t *testing.T) {
 	sh.prints(t, "import FILES/api.yml -n shop --prune", 2, "http://a → http://b", "5 to delete")
 	sh.prints(t, "route get get-open -n shop", 0, `!"public"`)
 }
+
+func TestImportUnsetKey(t *testing.T) {
+	sh := newShell(t, map[string]string{"kong.yml": shopFile("{paths: [/a]}", "{key: old}, {key: $UNSET}")})
+	sh.prints(t, "import FILES/kong.yml", 2, "+ key")
+	sh.save(t, "kong.yml", shopFile("{paths: [/a]}", "{key: new}, {key: $UNSET}"))
+	sh.prints(t, "import FILES/kong.yml", 2, "is revoked")
+	sh.save(t, "kong.yml", shopFile("{paths: [/a]}", "{key: $UNSET}"))
+	sh.prints(t, "import FILES/kong.yml", 1, "ada would lose a key")
+	sh.prints(t, "import FILES/kong.yml --prune", 1, "ada would lose a key")
+}
+
+func TestImportMovesPreflight(t *testing.T) {
+	sh := newShell(t, map[string]string{"api.yml": apiFile("API", "http://a", "/a: {get: {}}, /b: {get: {}}")})
+	sh.must(t, "import FILES/api.yml --preflight")
+	sh.save(t, "api.yml", apiFile("API", "http://a", `/a: {get: {}}, /b: {get: {}, servers: [{url: "http://b"}]}`))
+	sh.must(t, "import FILES/api.yml --preflight --prune")
+	sh.prints(t, "route get get-b-preflight", 0, "API-b")
+}

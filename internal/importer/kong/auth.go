@@ -228,10 +228,8 @@ func convertKeyAuth(p *plugin, rules acl) method {
 	}
 	var o options
 	if config.flag("key_in_header", true) {
-		if o.set("key_header", names); strings.ContainsAny(strings.Join(names, ""), "_.") {
-			p.c.report(Omitted, config.line("key_names"), "%s: key_names has a header that Caddy drops, unless the global option servers lists it "+
-				"in expected_underscore_headers or expected_dot_headers", p.what)
-		}
+		o.set("key_header", names)
+		config.reportDropped("key_names", names...)
 	}
 	if config.flag("key_in_query", true) {
 		o.set("key_query", names[0])

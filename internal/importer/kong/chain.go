@@ -93,7 +93,7 @@ func (c *converter) newChain(r *route) *chain {
 			continue
 		}
 		if entry.name == "proxy-cache" && r.service != nil { // as in Kong, they override a transformer
-			ch.steps = append(ch.steps, step{policy: "caddy", options: forwardedHeaders})
+			ch.steps = append(ch.steps, forwardedSteps()...)
 		}
 		ch.apply(entry.name, func(p *plugin) *conversion {
 			if entry.convert == nil {
@@ -125,7 +125,7 @@ func (ch *chain) requireTLS(protocols []string) {
 		s = directives("redir https://{host}{uri} " + strconv.Itoa(status))
 	}
 	s.local = true
-	ch.steps = append(ch.steps, s.only("!protocol('https')"))
+	ch.steps = append(ch.steps, s.only(and("!protocol('https')", not(and(trustedProxy, "{header.X-Forwarded-Proto} == 'https'")))))
 }
 
 // selectPlugins finds the plugin of each name that Kong would run.

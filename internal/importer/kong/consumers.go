@@ -109,6 +109,7 @@ func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines ma
 	switch {
 	case o.omitted != nil:
 	case key.unset != "":
+		c.UnsetKeys[u.name] = key.unset
 		c.report(Omitted, o.start, "a key of consumer %s is left out, because the environment variable %s is not set", u.name, key.unset)
 	case key.text == "":
 		c.report(Omitted, o.start, "a key of consumer %s is left out, because it is empty", u.name)

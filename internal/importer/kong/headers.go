@@ -7,10 +7,26 @@ import (
 
 // forwardedHeaders sets the headers that Kong overwrites and Caddy does not. An upstream may trust them.
 const forwardedHeaders = `request_header X-Real-IP {client_ip}
-request_header X-Forwarded-Port {http.request.local.port}
 request_header X-Forwarded-Path {http.request.orig_uri}
 request_header X-Forwarded-Path [?].* ""
 `
+
+// trustedProxy is the condition that the peer is one of trusted_proxies, which correspond to Kong's trusted_ips.
+const trustedProxy = "{vars.trusted_proxy} == true"
+
+// forwardedSteps set those headers, and the port unless a trusted proxy has sent it.
+func forwardedSteps() []step {
+	port := directives("request_header X-Forwarded-Port {http.request.local.port}")
+	return []step{{policy: "caddy", options: forwardedHeaders}, port.only(not(and(trustedProxy, "header({'X-Forwarded-Port': '*'})")))}
+}
+
+// reportDropped reports a field that needs request headers which may not arrive.
+func (o *object) reportDropped(field string, headers ...string) {
+	if strings.ContainsAny(strings.Join(headers, ""), "_.") {
+		o.c.report(Omitted, o.line(field), "%s: %s has a header that Caddy drops, unless the global option servers lists it "+
+			"in expected_underscore_headers or expected_dot_headers", o.what, field)
+	}
+}
 
 // maxMapping bounds the directives that set one header for all consumers, in bytes. Each request runs them.
 const maxMapping = 12 << 10

@@ -81,6 +81,8 @@ type Result struct {
 	Findings []*Finding
 	// Positions says where each resource comes from.
 	Positions map[resource.Object]Position
+	// UnsetKeys has, by consumer, a variable without a value that should hold one of its keys.
+	UnsetKeys map[string]string
 
 	sources map[resource.Key]string // the variable that holds the whole value of a key or secret
 }
@@ -139,7 +141,7 @@ func Detect(text []byte) bool {
 func newConverter(options Options) *converter {
 	return &converter{
 		Options: options,
-		Result:  &Result{Positions: map[resource.Object]Position{}, sources: map[resource.Key]string{}},
+		Result:  &Result{Positions: map[resource.Object]Position{}, UnsetKeys: map[string]string{}, sources: map[resource.Key]string{}},
 		failed:  map[place]bool{}, found: map[place]*Finding{}, names: map[resource.Key]int{},
 		rendered: map[string]string{}, renderedLines: map[int]bool{},
 		secrets: map[string]string{}, modules: map[string]string{}, hashes: map[[2]string]string{},

@@ -75,7 +75,7 @@ func steps(result *kong.Result, name string) (all []string) {
 	for _, s := range list {
 		text := string(s.Options)
 		_ = json.Unmarshal(s.Options, &text)
-		if text == "request_header -X-Forwarded-Prefix" || strings.HasPrefix(text, "request_header X-Real-IP") {
+		if text == "request_header -X-Forwarded-Prefix" || strings.HasPrefix(text, "request_header X-Real-IP") || strings.Contains(text, "X-Forwarded-Port") {
 			continue
 		}
 		line := strings.TrimSpace(s.Policy + s.Module + " " + text)
@@ -205,10 +205,10 @@ plugins:
 
 // A request without credentials gets 401 in place of the anonymous consumer's response, which its own key still gets.
 func TestTerminatedAnonymousConsumer(t *testing.T) {
-	for keys, want := range map[string]string{"[]": "key-auth", "[{key: $KEY}]": "caddy error 402 when {header.X-Consumer-Username} == 'guest'"} {
+	for keys, want := range map[string]string{"[]": "key-auth", "[{key: $KEY}]": " 402 when {header.X-Consumer-Username} == 'guest'"} {
 		all := steps(convert(t, withRoutes("{name: r, paths: [/], plugins: [{name: key-auth, config: {anonymous: guest}}]}")+
 			"consumers: [{username: guest, keyauth_credentials: "+keys+", plugins: [{name: request-termination, config: {status_code: 402}}]}]"), "r")
-		if !strings.HasPrefix(all[len(all)-1], want) || strings.Contains(strings.Join(all, ""), "optional") {
+		if !strings.Contains(all[len(all)-1], want) || strings.Contains(strings.Join(all, ""), "optional") {
 			t.Errorf("with the keys %s: %q", keys, all)
 		}
 	}
@@ -509,5 +509,13 @@ func TestMaxPasswords(t *testing.T) {
 		{username: b, basicauth_credentials: [{username: b, password: two}]}]}`
 	if _, err := kong.Convert(file(text), limited); err == nil || !strings.Contains(err.Error(), "more than 1 basic-auth passwords") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestDroppedHeaders(t *testing.T) {
+	for _, field := range []string{"headers: {x_v: [a]}", "plugins: [{name: rate-limiting, config: {hour: 1, limit_by: header, header_name: x_v}}]"} {
+		if got := findings(convert(t, withRoutes("{paths: [/], "+field+"}"))); !strings.Contains(got, "a header that Caddy drops") {
+			t.Errorf("%s: findings %q", field, got)
+		}
 	}
 }

@@ -151,6 +151,7 @@ func (m *match) readHeaders() {
 			continue
 		}
 		m.rank.headers++
+		r.reportDropped("headers", key.Value)
 		expr, ok := braceless("(?i)" + strings.Join(alternatives, "|"))
 		switch {
 		case sensitiveName.MatchString(key.Value):

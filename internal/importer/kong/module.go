@@ -175,7 +175,10 @@ func (l *lua) operand() (code string) {
 	case isLuaString(first):
 		code = l.literal(first[1 : len(first)-1])
 	case first == "headers":
-		code = "headers.get(" + string(encode(strings.ReplaceAll(l.field(), "_", "-"))) + ")"
+		name := strings.ReplaceAll(l.field(), "_", "-")
+		if code = "headers.get(" + string(encode(name)) + ")"; strings.EqualFold(name, "Host") {
+			code = "ctx.request().host"
+		}
 	case first == "query_params":
 		code = "query.get(" + string(encode(l.field())) + ")"
 	default:

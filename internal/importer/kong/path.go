@@ -102,6 +102,42 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	return rule, true
 }
 
+// encodedTest returns a condition that the regular expression matches the percent-encoded path. Only {uri} has that,
+// so the expression must stop at the query.
+func (p pathRule) encodedTest() (condition string, ok bool) {
+	parse := func(expr string) *syntax.Regexp {
+		re, _ := syntax.Parse(expr, syntax.Perl) // regexpRule has checked it
+		return re
+	}
+	var confine func(re *syntax.Regexp)
+	confine = func(re *syntax.Regexp) {
+		for _, sub := range re.Sub {
+			confine(sub)
+		}
+		switch re.Op {
+		case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+			*re = *parse(`[^?]`)
+		case syntax.OpEndText:
+			*re = *parse(`\?|$`)
+		case syntax.OpCharClass:
+			var ranges []rune
+			for r := range slices.Chunk(re.Rune, 2) {
+				if r[0] < '?' {
+					ranges = append(ranges, r[0], min(r[1], '?'-1))
+				}
+				if r[1] > '?' {
+					ranges = append(ranges, max(r[0], '?'+1), r[1])
+				}
+			}
+			re.Rune = ranges
+		}
+	}
+	re := parse(p.regexp)
+	confine(re)
+	expr, ok := braceless(re.String())
+	return "{uri}.matches(" + quote(expr) + ")", ok
+}
+
 func matchesEncodedSlash(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpCharClass && inClass(re, '%') && !inClass(re, '/') || slices.ContainsFunc(re.Sub, matchesEncodedSlash)
 }

@@ -3,6 +3,7 @@ package kong
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -17,8 +18,8 @@ func convertCorrelationID(p *plugin, v *conversion) {
 		return
 	}
 	v.steps = []step{directives("request_header " + name + " {http.request.uuid}").only("{header." + name + "} == ''")}
-	if echo {
-		v.steps = append(v.steps, directives("header >"+name+" {header."+name+"}"))
+	if echo { // errors get only the first, and the second replaces the upstream's value
+		v.steps = append(v.steps, directives("header "+name+" {header."+name+"}", "header >"+name+" {header."+name+"}"))
 	}
 }
 
@@ -66,7 +67,10 @@ func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
 		if name == "global" && ch.route.service != nil {
 			name = "global-" + ch.route.service.name
 		}
+	case kind == "header" && strings.EqualFold(config.text("header_name"), "Host"):
+		by = "{host}"
 	case kind == "header" && headerName.MatchString(config.text("header_name")):
+		config.reportDropped("header_name", config.text("header_name"))
 		by = "{header." + config.text("header_name") + "}"
 	case kind == "credential" && ch.identity.placeholder == userPlaceholder:
 		by = "{http.auth.user.key}"
@@ -105,7 +109,11 @@ func convertTermination(p *plugin, v *conversion) {
 	if status < 200 || status > 599 {
 		config.invalid("status_code", "must be from 200 to 599")
 	}
-	if message := config.text("message"); body == "" && message != "" {
+	message := config.text("message")
+	if message == "" && status >= 400 { // an error would not get the headers of response-transformer
+		message = http.StatusText(status)
+	}
+	if body == "" && message != "" {
 		body, contentType = string(encode(options{{"message", message}})), ""
 	}
 	quotedType, ok := token(cmp.Or(contentType, "application/json"))

@@ -152,7 +152,7 @@ func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 	case !strips:
 		return base, nil
 	case rule.partial:
-		if !out.replacePath(rule.regexp+"/?", "/") {
+		if !out.replacePath(rule, "/?", "/") {
 			return base, r.c.report(Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.what)
 		}
 	case rule.consumes:
@@ -171,14 +171,23 @@ func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 	}
 }
 
-// replacePath adds a last step that replaces what a regular expression matches.
-func (out *output) replacePath(expr, replacement string) bool {
-	find, ok := token(expr)
+// dropParents keeps a capture that begins within a segment, as in /files../x, below the path of the replacement.
+const dropParents = `uri path_regexp (?i)(/([.]|%2e)([.]|%2e))+(/|$) /`
+
+// replacePath adds a last step that replaces what the rule's regular expression and a suffix match. The route matches
+// the decoded path and that step the encoded one, so a first step rejects the paths that would pass unchanged.
+func (out *output) replacePath(rule pathRule, suffix, replacement string) bool {
+	encoded, ok := rule.encodedTest()
+	if !ok {
+		return false
+	}
+	find, ok := token(rule.regexp + suffix)
 	replace, alsoOK := token(replacement)
 	if ok && alsoOK {
-		s := directives("uri path_regexp " + find + " " + replace)
+		reject := directives(`error "ambiguous percent-encoding in the path" 400`).only(and("{uri}.contains('%')", rule.test, not(encoded)))
+		s := directives("uri path_regexp "+find+" "+replace, dropParents)
 		s.local = true
-		out.steps = append(out.steps, s)
+		out.steps = slices.Concat([]step{reject}, out.steps, []step{s})
 	}
 	return ok && alsoOK
 }
@@ -221,7 +230,7 @@ func (out *output) replaceURI(rule pathRule, template string) bool {
 		ok = ok && n >= 0 && n <= re.NumSubexp() && !wordStart.MatchString(following) // ${1}x would need braces
 		return "$" + strconv.Itoa(n)
 	})
-	return ok && out.replacePath(rule.regexp+"(?s:.*)", replacement)
+	return ok && out.replacePath(rule, "(?s:.*)", replacement)
 }
 
 var wordStart = regexp.MustCompile(`^\w`)

@@ -80,6 +80,10 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 			Service: r.Service, PreserveHost: r.PreserveHost, StripPath: r.StripPath, Rewrite: r.Rewrite,
 		}
 	}
+	services := map[string]string{} // before the import, by route
+	for _, route := range existing {
+		services[route.Name] = route.Service
+	}
 	for _, route := range slices.Concat(existing, f.Routes) {
 		stored[route.Claims()[0].Token], taken[route.Name] = route, 1
 		if indexOf(stepsOf(route.Use), "cors") >= 0 { // it responds to them
@@ -93,7 +97,9 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 			continue
 		}
 		if done[token] = true; stored[token] != nil {
-			added = new(*stored[token])
+			if added = new(*stored[token]); added.Service == services[route.Name] {
+				added.Service = route.Service
+			}
 		} else {
 			added.Name = taken.unique(nameOf(route.Name+"-preflight", ""))
 		}

@@ -93,6 +93,9 @@ func pathOf(address string) string {
 // consumerList matches the beginning of the directives that change with Kong's consumers.
 var consumerList = regexp.MustCompile(`^"(basic_auth|request_header X-Consumer-[\w-]+) `)
 
+// hidesCredentials matches a directive, in JSON, that removes what basic_auth or jwt verifies.
+var hidesCredentials = regexp.MustCompile(`(?i)request_header -(Authorization|Cookie)(\\n|")`)
+
 // keepServiceSteps appends to a route the steps that its service loses, with those before them, which they may depend on.
 // A route from elsewhere follows new settings of limits and CORS, and new passwords.
 func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
@@ -114,9 +117,23 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 		}
 	}
 	if lost > 0 {
-		route.Use = join(split(route.Use), split(old.Use)[:lost])
+		route.Use = join(split(route.Use), leaveCredentials(split(old.Use)[:lost], next))
 	}
 	return lost > 0
+}
+
+// leaveCredentials returns steps that do not remove the credentials which a service verifies and then removes itself.
+func leaveCredentials(steps []json.RawMessage, service *resource.Service) []json.RawMessage {
+	for i, step := range steps {
+		steps[i] = hidesCredentials.ReplaceAllFunc(step, func(line []byte) []byte {
+			directive := bytes.TrimSuffix(line, []byte(`"`))
+			if bytes.Contains(service.Use, bytes.TrimSuffix(directive, []byte(`\n`))) {
+				return line[len(directive):]
+			}
+			return line
+		})
+	}
+	return slices.DeleteFunc(steps, func(step json.RawMessage) bool { return bytes.Contains(step, []byte(`"caddy":""`)) })
 }
 
 func (p *planner) close(route *resource.Route) {
