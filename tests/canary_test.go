@@ -169,7 +169,7 @@ func TestCanaryWidened(t *testing.T) {
 	}
 	metrics := func() string { return g.do(harness.Request{URL: g.Admin + "/dgate/metrics"}).Body }
 	g.wantText("status", g.cli("status", "-o", "table"), "canary in namespace default: running for 90% of the clients")
-	g.wantText("explain", g.cli("explain", "GET", "/r"), "a canary serves 90% of the clients; they get changed resources: route r, module r")
+	g.wantText("explain", g.cli("explain", "GET", "/r"), "a canary serves 90% of the clients; the change affects this request, which passes route r, module r")
 	g.wantText("the metrics", metrics(), `dgate_canary_share{namespace="default"} 0.9`, `dgate_canary_requests_total{group="canary",namespace="default"}`)
 	if err := g.AwaitLog(`"canary":"` + id + `"`); err != nil {
 		t.Error(err)

@@ -212,7 +212,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		if len(names) > 1 {
 			found = strings.Join(names, " and ")
 		}
-		return step, one(at, "must name one policy, not %s; use one list item per policy", found)
+		return step, one(at, "must name one policy, not %s; use one list item per policy, and indent its options below its name", found)
 	}
 	step.Policy = names[0]
 	if options := members[step.Policy]; options[0] != '{' && string(options) != "null" { // the policy knows what it takes

@@ -60,5 +60,5 @@ func canaryEffect(g *gateway.Gateway, t *gateway.Candidate, table *gateway.Table
 	if p.Service != nil {
 		parts = append(parts, "service "+p.Service.Resource.Name)
 	}
-	return "they get changed resources: " + strings.Join(parts, ", ")
+	return "the change affects this request, which passes " + strings.Join(parts, ", ")
 }

@@ -17,6 +17,11 @@ var (
 	// engineMessage matches the engine's messages for common bugs. One of the groups is an identifier.
 	engineMessage = regexp.MustCompile(`^(?:Cannot read property '([\w$]+)' of (?:undefined|null|undefined or null)|Object has no member '([\w$]+)'|([\w$]+) is not defined|` +
 		`Value is not an object: (?:undefined|null)|Cannot convert undefined or null to object|Unexpected end of JSON input.{0,6})$`)
+	// failedService matches the start of an error of service().fetch.
+	failedService = regexp.MustCompile(`^service ([\w.-]+):? `)
+	// fixedCause matches how the errors of fetch end. It has no variable part, which could be data.
+	fixedCause = regexp.MustCompile(`\b(?:no response(?: headers)? within (?:request|total)Timeout|` +
+		`no upstreams available|(?:unexpected )?EOF|does not look like a TLS handshake|certificate signed by unknown authority)$`)
 )
 
 // Reason describes the failure of one of the modules without data of the request. A script can put
@@ -34,14 +39,28 @@ func Reason(failed *js.Error, modules []*resource.Module) string {
 			known = strings.Replace(message, identifier, "…", 1)
 		}
 	} else if known != message {
-		known += "…"
-		if cause, ok := errors.AsType[*net.OpError](failed.Err); ok {
-			known += " " + cause.Error()
+		if m := failedService.FindStringSubmatch(message); m != nil && len(m[0]) > len(known) && writtenPrefix(m[1], modules) == m[1] {
+			known = m[0]
 		}
+		known += "…" + safeCause(failed)
 	}
 	safe := *failed
 	safe.Message = name + known
 	return safe.Error()
+}
+
+// safeCause returns a space and the cause of an exception, if that is known to have no data of the request.
+func safeCause(failed *js.Error) string {
+	if cause, ok := errors.AsType[*net.OpError](failed.Err); ok {
+		return " " + cause.Error()
+	}
+	if strings.HasPrefix(failed.Message, "SyntaxError: invalid character ") {
+		return " is not valid JSON"
+	}
+	if cause := fixedCause.FindString(failed.Message); cause != "" {
+		return " " + cause
+	}
+	return ""
 }
 
 // writtenPrefix returns the longest prefix of text that is in the source of a module and does not end inside a word.

@@ -9,7 +9,7 @@ import (
 
 func TestScriptReason(t *testing.T) {
 	modules := []*resource.Module{
-		{Payload: []byte("bad.idea; user.address")},
+		{Payload: []byte("bad.idea; user.address; service('auth')")},
 		{Payload: []byte("throw new Error('out of stock'); throw new Error(`bad token ${token} of ${user}`); throw Error('id=' + id)")},
 	}
 	for message, want := range map[string]string{
@@ -22,6 +22,10 @@ func TestScriptReason(t *testing.T) {
 		"SyntaxError: Unexpected 's3cret'": "SyntaxError: …",
 		"TypeError: Cannot read property 'address' of undefined": "TypeError: Cannot read property 'address' of undefined",
 		"TypeError: Cannot read property 's3cret' of undefined":  "TypeError: Cannot read property '…' of undefined",
+
+		"SyntaxError: invalid character '<' looking for beginning of value": "SyntaxError: … is not valid JSON",
+		"TypeError: service auth: s3cret: EOF":                              "TypeError: service auth: … EOF",
+		"TypeError: service s3cret: s3cret":                                 "TypeError: service…",
 	} {
 		if got := Reason(&js.Error{Kind: js.Throw, File: "m.ts", Line: 1, Column: 2, Message: message}, modules); got != "m.ts:1:2: "+want {
 			t.Errorf("%s: got %s, want %s", message, got, want)
