@@ -3,6 +3,7 @@ package browser
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
@@ -62,4 +63,43 @@ func TestOverviewBlame(t *testing.T) {
 
 	p.show("#/overview/start")
 	p.await(`document.querySelector("[name=name]")?.value === "api-2"`)
+}
+
+// The cause may be a resource that the failing route does not name.
+func TestIndirectBlame(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	upstream := harness.NewUpstream(t, "up", harness.HTTP).URL
+	urls := fmt.Sprintf(`"urls": [%q]`, upstream)
+	broken := moduleOf(`export const requestModifier = () => { throw new Error("no price list"); };`)
+	put(t, c, "secret/default/settings", `{"data": "{}"}`)
+	put(t, c, "module/default/step", moduleOf(`export const requestModifier = () => {};`))
+	put(t, c, "module/default/broken", broken)
+	put(t, c, "module/default/reader", moduleOf(`import { getSecret } from "dgate/secret";
+		export const requestModifier = () => { JSON.parse(getSecret("settings")); };`))
+	put(t, c, "module/default/caller", moduleOf(`import { service } from "dgate";
+		export const requestModifier = async () => { await service('users').fetch("/"); };`))
+	put(t, c, "service/default/app", `{`+urls+`}`)
+	put(t, c, "service/default/users", `{`+urls+`}`)
+	put(t, c, "service/default/stepped", `{`+urls+`, "use": [{"module": "step"}]}`)
+	cases := []struct{ route, fields, resource, body, reason string }{
+		{"reads", `"service": "app", "modules": ["reader"]`, "secret/default/settings", `{"data": "<"}`, "is not valid JSON"},
+		{"calls", `"service": "app", "modules": ["caller"]`, "service/default/users", `{` + strings.Replace(urls, "http", "https", 1) + `}`, "service users: …"},
+		{"steps", `"service": "stepped"`, "module/default/step", broken, "no price list"},
+		{"inherits", `"service": "app"`, "namespace/default", `{"use": [{"module": "broken"}]}`, "no price list"},
+	}
+	for _, tc := range cases {
+		put(t, c, "route/default/"+tc.route, `{"paths": ["/`+tc.route+`"], `+tc.fields+`}`)
+		send(t, c, 1, "/"+tc.route, "", http.StatusOK)
+		put(t, c, tc.resource, tc.body)
+		put(t, c, "secret/default/after-"+tc.route, `{"data": "x"}`)
+		send(t, c, 5, "/"+tc.route, "", http.StatusInternalServerError)
+	}
+	p := openConsole(t, b, c.Site)
+	for _, tc := range cases {
+		p.press(".ranking.routes button", tc.route)
+		p.see(".inspector .changes li:first-child", "changed "+strings.Replace(tc.resource, "/", " ", 1))
+		p.see(".causes li", tc.reason)
+	}
 }

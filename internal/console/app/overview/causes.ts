@@ -1,13 +1,12 @@
-import { api, data } from "../shared/api.ts";
 import { type Child, h } from "../shared/dom.ts";
 import { caller, type Period } from "../shared/filter.ts";
 import { amount, clock, count, took } from "../shared/format.ts";
 import { qualified, type Query } from "../shared/metrics.ts";
 import { statusClass } from "../shared/status.ts";
 import type { Seen } from "../shared/stream.ts";
-import type { Transaction } from "../views/transaction.ts";
 import { type Evidence, gather, lookback } from "./evidence.ts";
-import { delay, failures, type Finding, ranked, rise, slowInstances, slowRoutes, type Suspect } from "./findings.ts";
+import { delay, failures, type Finding, ranked, rise, slowInstances, slowRoutes } from "./findings.ts";
+import { usesOf } from "./involving.ts";
 
 /** How many slow routes are examined. Each takes a request. */
 const maxSlowRoutes = 10;
@@ -79,7 +78,7 @@ export function causeEntry(f: Finding, compared: boolean, open: () => void): HTM
     reason && h("span", { class: "reason clamp" }, reason),
     line("Trend", compared && trend(f)),
     line("Upstream", slow ? suspect.service && (suspect.upstream ?? "all") : suspect.failedUpstream),
-    line("Address", addresses && !suspect.failedUpstream?.includes(addresses) && addresses),
+    line(reason || suspect.status === 499 ? "Address" : "Response from", addresses && !suspect.failedUpstream?.includes(addresses) && addresses),
     line("Policy", suspect.policy),
     line("Canary", suspect.canary),
     callers ? line("Consumer", callers) : line("Client", common((seen) => seen.client)),
@@ -92,51 +91,4 @@ export function causeEntry(f: Finding, compared: boolean, open: () => void): HTM
         [...new Set([clock(events.at(-1)!.time), clock(events[0]!.time)])].join(" to "),
       ),
   );
-}
-
-/** The fields of a route, service or namespace that name what it depends on. */
-interface Uses {
-  service?: string;
-  modules?: string[];
-  use?: { module?: string }[];
-  credential?: { secret?: string };
-  clientCertificate?: string;
-}
-
-function usesOf(signal: AbortSignal, kind: string, ...path: string[]): Promise<Uses> {
-  return data<Uses>(api(kind, ...path), { signal }).catch(() => ({})); // it may be deleted
-}
-
-/**
- * Returns a test for transactions that change the route of a failure, its service, modules, consumer or canary. For a
- * rejection by a policy, so do changes to the namespace, to the secrets that policies name, and to credentials. For
- * requests without a route, it tests for changed or deleted routes and domains.
- */
-export async function involving(seen: Suspect, signal: AbortSignal): Promise<(t: Transaction) => boolean> {
-  const { namespace = "", policy } = seen;
-  if (seen.canary) return (t) => !!t.canary && (t.canary.namespace || namespace) === namespace;
-  const route: Uses = seen.route ? await usesOf(signal, "route", namespace, seen.route) : {};
-  const serviceName = seen.service ?? route.service;
-  const service: Uses = serviceName ? await usesOf(signal, "service", namespace, serviceName) : {};
-  const names: Record<string, (string | undefined)[]> = {
-    route: [seen.route],
-    service: [seen.service, route.service],
-    module: [seen.module, ...(route.modules ?? []), ...(route.use ?? []).map((step) => step.module)],
-    consumer: [seen.consumer],
-    secret: policy ? [] : [service.credential?.secret, service.clientCertificate],
-    namespace: policy ? [namespace] : [],
-  };
-  const rejected = !!policy && [401, 403, 503].includes(seen.status!);
-  const inherited = rejected ? [await usesOf(signal, "namespace", namespace), service] : [];
-  const steps = JSON.stringify([route, ...inherited].map((owner: Uses) => owner.use));
-  const affects = ({ kind, key, action }: Transaction["changes"][number]) => {
-    if (names[kind]?.includes(key.name)) return true;
-    if (!seen.route && !seen.service) return (kind === "route" || kind === "domain") && action !== "created";
-    if (!rejected) return false;
-    if (kind === "secret") return steps.includes(JSON.stringify(key.name));
-    if (kind === "key" && seen.reason?.includes(`the key ${key.name} `)) return true;
-    // A request with a deleted or replaced key has no consumer.
-    return (kind === "key" || kind === "consumer") && action !== "created" && !seen.consumer && policy.endsWith("-auth");
-  };
-  return (t) => t.changes.some((c) => (c.key.namespace ?? c.key.name) === namespace && affects(c));
 }

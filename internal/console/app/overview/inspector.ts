@@ -6,11 +6,12 @@ import type { Marker } from "../shared/markers.ts";
 import { errors, stats, type TimeSeries } from "../shared/metrics.ts";
 import { changePanel, type Transaction } from "../views/transaction.ts";
 import { requestPanel } from "../views/request.ts";
-import { causeEntry, diagnose, involving } from "./causes.ts";
+import { causeEntry, diagnose } from "./causes.ts";
 import { changeList, type ChangeLog } from "./changes.ts";
 import { like } from "./evidence.ts";
 import { type Finding, ranked, type Suspect } from "./findings.ts";
 import { instanceTable } from "./instances.ts";
+import { involving } from "./involving.ts";
 import { onset } from "./onset.ts";
 
 /** How many causes the panel lists, and how many changes of a marker. */

@@ -31,7 +31,8 @@ async function secureDefaults(name: string): Promise<Operation[]> {
 export function upstreamForm(namespace: string, done: (created: Created) => void): HTMLElement {
   const url = h("input", { name: "url", required: true, inputmode: "url", placeholder: "http://localhost:9000" }),
     prefix = h("input", { name: "prefix", required: true, value: "/" }),
-    name = h("input", { name: "name", required: true });
+    name = h("input", { name: "name", required: true }),
+    preserveHost = h("input", { name: "preserveHost", type: "checkbox" });
   name.defaultValue = "api";
   void freeName(namespace).then((free) => (name.defaultValue = free)); // what was typed meanwhile stays
   const submit = h("button", { class: "primary" }, "Create service and route"),
@@ -47,6 +48,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       methods: ["*"],
       service: key.name,
       stripPath: base !== "",
+      preserveHost: preserveHost.checked,
       public: true,
     };
     const service = { urls: [url.value.trim()], ...presets.service };
@@ -89,6 +91,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
     labelled("Upstream URL", url, `The address of your API, as the gateway reaches it. Requests time out after ${presets.service!.requestTimeout}.`),
     labelled("Path prefix", prefix, "It is removed before a request is proxied."),
     labelled("Name", name, "For the service and the route."),
+    h("label", { class: "check" }, preserveHost, "Keep the Host header, for redirects and links"),
     error,
     submit,
   );
