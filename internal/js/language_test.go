@@ -6,6 +6,8 @@ import "testing"
 func TestLanguage(t *testing.T) {
 	tests := map[string]struct{ code, want string }{
 		"async iteration":           {`const g = async function* () { yield 1; yield 2 }; let s = 0; for await (const x of g()) s += x; return s`, "3"},
+		"await in finally":          {`const l = []; async function* g() { try { yield 1 } finally { l.push(await 2); l.push(await 3) } } for await (const x of g()) break; return l.join()`, "2,3"},
+		"yield* in finally":         {`const l = []; async function* a() { try { yield 1 } finally { l.push(yield* (async function* () { return 2 })()) } } async function* b() { try { yield* a(); l.push("no") } finally { l.push(await 3) } } const g = b(); await g.next(); l.push((await g.return(4)).value); return l.join()`, "2,3,4"},
 		"own async iterator":        {`const o = { [Symbol.asyncIterator]() { let n = 0; return { next: async () => ({ done: n > 2, value: n++ }) } } }; let s = ""; for await (const x of o) s += x; return s`, "012"},
 		"using":                     {`const log = []; { using a = { [Symbol.dispose]() { log.push("disposed") } }; log.push("used") } return log.join()`, "used,disposed"},
 		"await using":               {`const log = []; { await using a = { async [Symbol.asyncDispose]() { log.push("disposed") } }; log.push("used") } return log.join()`, "used,disposed"},

@@ -143,6 +143,7 @@ func (b *bundler) compileScript(out *bundleOutput) (*Script, error) {
 	p.guardBigInts(ast)
 	keepNames(ast, src)
 	correctNewTarget(ast, src)
+	correctAsyncGenerators(ast, src)
 	outer, _, err := bundleFunctions(ast)
 	if err != nil {
 		return nil, err
