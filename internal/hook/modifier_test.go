@@ -77,6 +77,7 @@ func TestRequestModifier(t *testing.T) {
 		"query, replaced":        {code: `q.query = "?a=1&b"`, want: echoed{URI: "/t/a%2Fb?a=1&b"}},
 		"query, an object":       {code: `q.query = {a: 1, b: ["x", "y"]}`, want: echoed{URI: "/t/a%2Fb?a=1&b=x&b=y"}},
 		"query, URLSearchParams": {code: `q.query = new URLSearchParams({ a: "b c" })`, want: echoed{URI: "/t/a%2Fb?a=b+c"}},
+		"query, many changes":    {code: `const p = q.query; for (let i = 0; i < 3000; i++) p.add("k" + i, i); for (const k of p.keys()) p.set(k, p.get(k) + "x"); for (let i = 2; i < 3000; i++) p.del("k" + i); p.k0 = [1, 2]; p.set("bad", p.k1); p.add("k2", p.has("k2"))`, want: echoed{URI: "/t/a%2Fb?q=1x&bad=1x&k0=1&k0=2&k1=1x&k2=false"}},
 		"query, emptied":         {code: `q.query = null`, want: echoed{URI: "/t/a%2Fb"}},
 		"body untouched":         {method: "PUT", body: "original", want: echoed{Body: "original", Length: "8"}},
 		"body read":              {method: "PUT", body: "original", code: `q.readBody(); q.readBody()`, want: echoed{Body: "original", Length: "8"}},

@@ -10,12 +10,12 @@ import (
 // it, even if it is malformed.
 type pairs struct {
 	list  []pair
-	write func(rawQuery string) // receives the query string after each change; may be nil
-	index map[string][]int      // positions by name; built on demand and discarded after each change
+	dirty bool             // the list has changed since it was last written to the request
+	index map[string][]int // positions by name; built on demand
 }
 
 // maxScanned is the largest number of parameters that is searched without an index. The client chooses the number, so
-// reading every parameter by name must not take quadratic time.
+// reading or changing every parameter by name must not take quadratic time.
 const maxScanned = 32
 
 // pair is one query parameter. raw is its original "name=value" text, or empty if a script has set the parameter.
@@ -23,7 +23,8 @@ type pair struct {
 	name, value string
 	raw         string
 	// bad is true if the parameter is malformed. Scripts cannot see such a parameter. It is still forwarded, unless a
-	// script sets or deletes a parameter of the same name.
+	// script sets or deletes a parameter of the same name. A deleted parameter leaves a bad pair without raw text, so
+	// that the positions of the others stay valid.
 	bad bool
 }
 
@@ -42,12 +43,22 @@ func parsePairs(query string) []pair {
 	return list
 }
 
-// positions returns the positions of the well-formed parameters with the given name.
-func (p *pairs) positions(name string) []int {
+func (q pair) deleted() bool { return q.bad && q.raw == "" }
+
+// positions returns the positions of the parameters with the given name, including malformed ones.
+func (p *pairs) positions(name string) (at []int) {
+	if len(p.list) <= maxScanned {
+		for i, q := range p.list {
+			if q.name == name && !q.deleted() {
+				at = append(at, i)
+			}
+		}
+		return at
+	}
 	if p.index == nil {
 		p.index = make(map[string][]int)
 		for i, q := range p.list {
-			if !q.bad {
+			if !q.deleted() {
 				p.index[q.name] = append(p.index[q.name], i)
 			}
 		}
@@ -60,8 +71,10 @@ func (p *pairs) first(name string) int {
 	if len(p.list) <= maxScanned {
 		return slices.IndexFunc(p.list, func(q pair) bool { return q.name == name && !q.bad })
 	}
-	if at := p.positions(name); len(at) > 0 {
-		return at[0]
+	for _, i := range p.positions(name) {
+		if !p.list[i].bad {
+			return i
+		}
 	}
 	return -1
 }
@@ -74,10 +87,11 @@ func (p *pairs) get(name string) (string, bool) {
 }
 
 func (p *pairs) values(name string) []string {
-	at := p.positions(name)
-	values := make([]string, len(at))
-	for n, i := range at {
-		values[n] = p.list[i].value
+	var values []string
+	for _, i := range p.positions(name) {
+		if !p.list[i].bad {
+			values = append(values, p.list[i].value)
+		}
 	}
 	return values
 }
@@ -86,7 +100,7 @@ func (p *pairs) values(name string) []string {
 func (p *pairs) names() []string {
 	var names []string
 	for i := range p.list {
-		if p.first(p.list[i].name) == i {
+		if !p.list[i].bad && p.first(p.list[i].name) == i {
 			names = append(names, p.list[i].name)
 		}
 	}
@@ -95,44 +109,47 @@ func (p *pairs) names() []string {
 
 // set replaces the values of name, at the position of its first occurrence.
 func (p *pairs) set(name string, values ...string) {
-	at := slices.IndexFunc(p.list, func(q pair) bool { return q.name == name })
-	if at < 0 {
-		at = len(p.list)
+	at := p.positions(name)
+	p.delete(name)
+	if len(at) == 0 || len(values) == 0 {
+		for _, v := range values {
+			p.add(name, v)
+		}
+		return
 	}
-	p.list = slices.DeleteFunc(p.list, func(q pair) bool { return q.name == name })
 	added := make([]pair, len(values))
 	for i, v := range values {
 		added[i] = pair{name: name, value: v}
 	}
-	p.list = slices.Insert(p.list, at, added...)
-	p.changed()
+	if len(added) > 1 {
+		p.list, p.index = slices.Replace(p.list, at[0], at[0]+1, added...), nil
+	} else if p.list[at[0]] = added[0]; p.index != nil {
+		p.index[name] = at[:1]
+	}
 }
 
 func (p *pairs) add(name, value string) {
-	p.list = append(p.list, pair{name: name, value: value})
-	p.changed()
+	if p.index != nil {
+		p.index[name] = append(p.index[name], len(p.list))
+	}
+	p.list, p.dirty = append(p.list, pair{name: name, value: value}), true
 }
 
 func (p *pairs) delete(name string) {
-	n := len(p.list)
-	p.list = slices.DeleteFunc(p.list, func(q pair) bool { return q.name == name })
-	if len(p.list) != n {
-		p.changed()
+	for _, i := range p.positions(name) {
+		p.list[i], p.dirty = pair{bad: true}, true
 	}
-}
-
-func (p *pairs) changed() {
-	p.index = nil
-	if p.write != nil {
-		p.write(p.raw())
-	}
+	delete(p.index, name)
 }
 
 // raw returns the query string to send: in order, with untouched parameters unchanged.
 func (p *pairs) raw() string {
 	var b strings.Builder
-	for i, q := range p.list {
-		if i > 0 {
+	for _, q := range p.list {
+		if q.deleted() {
+			continue
+		}
+		if b.Len() > 0 {
 			b.WriteByte('&')
 		}
 		if q.raw != "" {

@@ -22,16 +22,12 @@ var _ goja.DynamicObject = (*queryView)(nil)
 // pairs returns the request's query parameters, parsing them on first use.
 func (s *Scope) pairs() *pairs {
 	if s.query == nil {
-		s.query = &pairs{list: parsePairs(s.r.URL.RawQuery), write: func(raw string) { s.r.URL.RawQuery = raw }}
+		s.query = &pairs{list: parsePairs(s.r.URL.RawQuery)}
 	}
 	return s.query
 }
 
-func (s *Scope) setQuery(list []pair) {
-	p := s.pairs()
-	p.list = list
-	p.changed()
-}
+func (s *Scope) setQuery(list []pair) { *s.pairs() = pairs{list: list, dirty: true} }
 
 // query returns the JavaScript object for request.query, creating it on first use.
 func (f *frame) query() *goja.Object {

@@ -140,9 +140,12 @@ func (f *frame) flush() {
 	}
 }
 
-// end records err, the hook's error if any, in the Scope and returns it. It also ends r, unless the hook has left
-// ctx.waitUntil work for [Scope.Linger].
+// end writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
+// ends r, unless the hook has left ctx.waitUntil work for [Scope.Linger].
 func (f *frame) end(r *js.Run, err error) error {
+	if q := f.s.query; q != nil && q.dirty {
+		f.s.r.URL.RawQuery, q.dirty = q.raw(), false
+	}
 	if err != nil {
 		f.s.breakOff(err)
 	}
