@@ -1,6 +1,7 @@
 package js
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/dop251/goja"
@@ -15,7 +16,9 @@ func (vm *VM) Format(args []goja.Value) string { return vm.FormatUpTo(args, maxL
 func (vm *VM) FormatUpTo(args []goja.Value, limit int) string {
 	var b strings.Builder
 	if len(args) > 0 {
-		if s, ok := args[0].(goja.String); ok {
+		if s, ok := args[0].(goja.String); ok && len(args) == 1 {
+			return truncate(s.String(), limit)
+		} else if ok {
 			args = vm.formatVerbs(&b, s.String(), args[1:])
 		} else {
 			b.WriteString(vm.Inspect(args[0]))
@@ -63,10 +66,14 @@ func (vm *VM) formatVerbs(b *strings.Builder, format string, args []goja.Value) 
 func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 	switch verb {
 	case 's':
-		if obj, ok := v.(*goja.Object); ok {
-			return vm.Inspect(obj)
+		obj, ok := v.(*goja.Object)
+		if !ok {
+			return v.String()
 		}
-		return v.String()
+		var own string // the result of a custom toString method
+		if ClassName(obj) == "Object" && vm.rt.Try(func() { own = obj.String() }) == nil && !strings.HasPrefix(own, "[object ") {
+			return own
+		}
 	case 'd', 'i', 'f':
 		if _, ok := v.(*goja.Object); ok {
 			return "NaN"
@@ -85,9 +92,13 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 		return v.ToNumber().String()
 	case 'j':
 		data, err := vm.Stringify(v)
-		switch {
-		case err != nil:
-			return "[Circular]"
+		switch ex, failed := errors.AsType[*goja.Exception](err); {
+		case failed: // Node.js throws unless the value is circular, but logging should not fail a request
+			reason, _, _ := strings.Cut(vm.Inspect(ex.Value()), "\n")
+			if strings.HasSuffix(reason, circularJSON) {
+				reason = "Circular"
+			}
+			return "[" + reason + "]"
 		case data == nil:
 			return "undefined"
 		}

@@ -43,6 +43,8 @@ type jsonWriter struct {
 	members     []jsonMember // members of the objects that copyObject is writing, innermost last
 }
 
+const circularJSON = "Converting circular structure to JSON"
+
 // shallowJSON is the depth up to which cycles are detected by a linear search.
 const shallowJSON = 32
 
@@ -257,7 +259,7 @@ func (w *jsonWriter) object(obj *goja.Object, lazy *lazyJSON) bool {
 // enter marks obj as being written, and throws on a cycle.
 func (w *jsonWriter) enter(obj *goja.Object) {
 	if slices.Contains(w.open, obj) || w.deep[obj] {
-		w.vm.ThrowType("Converting circular structure to JSON")
+		w.vm.ThrowType(circularJSON)
 	}
 	w.vm.nest("JSON.stringify")
 	switch {
