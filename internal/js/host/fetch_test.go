@@ -128,6 +128,8 @@ func TestFetch(t *testing.T) {
 		"a large body":          {Code: `await (await fetch(B + "/big")).text()`, Err: `Error: the body is larger than the 4096 bytes that a script may buffer`},
 		"a bad URL rejects":     {Code: `const p = fetch("http://%zz"); return p.catch(e => e instanceof TypeError)`, Want: `true`},
 		"no URL":                {Code: `await fetch()`, Err: `TypeError: fetch: expected a URL, got undefined`},
+		"too many segments":     {Code: `return fetch(B + "/a".repeat(3000)).catch(e => e.message.split(": ").pop())`, Want: `"its path has more than 2000 segments"`},
+		"a space in Location":   {Code: `const r = await fetch(B + "/away?to=" + B.slice(7) + "/two?a+b"); return [await r.text(), r.url.slice(B.length)]`, Want: `["ab","/two?a%20b"]`},
 		"another scheme":        {Code: `await fetch("file:///etc/passwd")`, Err: `TypeError: fetch: invalid URL "file:///etc/passwd": expected one that begins with http:// or https://`},
 		"no host":               {Code: `await fetch("http://")`, Err: `TypeError: fetch: invalid URL "http://": expected an absolute one that begins with http:// or https://`},
 		"a bad method":          {Code: `await fetch(B, { method: "a b" })`, Err: `TypeError: fetch: "a b" is not a method`},

@@ -223,6 +223,7 @@ func TestURLBounds(t *testing.T) {
 		"what it says":  {Code: `new URL("http://" + "@".repeat(1e5))`, Err: "TypeError: Invalid URL: http://" + strings.Repeat("@", 193) + "…: its authority is longer than 2048 bytes"},
 		"members":       {Code: `const u = new URL("http://h/a"), long = "x/".repeat(1e5); for (const k of ["username", "password", "host", "hostname", "port", "pathname", "protocol"]) u[k] = long; return u.href`, Want: `"http://h/a"`},
 		"a long member": {Code: `const u = new URL("http://h/a"); u.hash = "x".repeat(2e6); u.search = "x".repeat(1e5); return [u.hash.length, u.search.length]`, Want: `[0,100001]`},
+		"relative":      {Code: `return ["", "/", "//", " //"].map(s => URL.canParse(s + "x".repeat(3000), "http://h"))`, Want: `[true,true,false,false]`},
 		"a long path":   {Code: `return new URL("http://h/" + "x".repeat(1e5)).pathname.length`, Want: `100001`},
 	})
 }

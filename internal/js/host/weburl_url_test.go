@@ -45,6 +45,7 @@ func TestURLSearchParams(t *testing.T) {
 		"from a Map":    {Code: `return String(new URLSearchParams(new Map([["a", 1], ["b", "x y"]])))`, Want: `"a=1&b=x+y"`},
 		"null":          {Code: `return String(new URLSearchParams(null))`, Want: `"null="`},
 		"of a URL's ?":  {Code: `return [...new URL("http://h/??a=1").searchParams]`, Want: `[["?a","1"]]`},
+		"overwritten":   {Code: `const x = new URL("http://h/"), p = x.searchParams; p.set("a", 1); x.hash = "f"; const one = x.href; p.set("b", 2); x.search = "c=%20"; return [one, x.href]`, Want: `["http://h/?a=1#f","http://h/?c=%20#f"]`},
 		"emptied":       {Code: `const x = new URL("http://h/?a=1#f"); x.searchParams.delete("a"); return x.href`, Want: `"http://h/#f"`},
 		"live, by href": {Code: `const x = new URL("http://h/?a=1"), p = x.searchParams; x.href = "http://h/?b=2"; return [p.get("b"), p.has("a")]`, Want: `["2",false]`},
 		"too little":    {Code: `new URLSearchParams().append("a")`, Err: `TypeError: URLSearchParams.append: not enough arguments, expected 2, got 1`},

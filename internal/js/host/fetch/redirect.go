@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // redirected prepares the next request of a redirect according to https://fetch.spec.whatwg.org/#http-redirect-fetch.
@@ -14,6 +16,7 @@ func redirected(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return errors.New("stopped after 20 redirects")
 	}
+	req.URL.RawQuery = text.PercentEncode(req.URL.RawQuery, `"<>`) // net/http would send even spaces unescaped
 	last := via[len(via)-1]
 	req.Header = last.Header.Clone() //nolint:gosec // cross-origin credentials are removed below
 	if !sameOrigin(last.URL, req.URL) {

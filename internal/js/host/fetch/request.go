@@ -135,7 +135,7 @@ func (c *classes) urlArg(what string, v goja.Value) *url.URL {
 	}
 	u, err := parseURL(v.String())
 	if err != nil {
-		c.vm.ThrowType("%s: invalid URL %q: %s", what, v.String(), err)
+		c.vm.ThrowType("%s: invalid URL %.200q: %s", what, v.String(), err)
 	}
 	return u
 }

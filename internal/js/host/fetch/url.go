@@ -6,7 +6,9 @@ import (
 	"regexp"
 	"strings"
 
-	weburl "github.com/nlnwa/whatwg-url/url"
+	whatwg "github.com/nlnwa/whatwg-url/url"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
 )
 
 var (
@@ -20,7 +22,10 @@ var notInURI = regexp.MustCompile(`%[[:xdigit:]]{2}|[%|^]`)
 
 // parseURL parses an absolute http or https URL according to the WHATWG URL standard, as browsers do.
 func parseURL(raw string) (*url.URL, error) {
-	parsed, err := weburl.Parse(raw)
+	if err := weburl.CheckSize(raw); err != nil {
+		return nil, err
+	}
+	parsed, err := whatwg.Parse(raw)
 	if err != nil {
 		return nil, errNoURL
 	}

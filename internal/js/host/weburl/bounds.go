@@ -24,7 +24,7 @@ var parser = sync.OnceValue(func() url.Parser {
 
 // parseURL parses a URL, relative to base if hasBase is set.
 func parseURL(text, base string, hasBase bool) (*url.Url, error) {
-	if err := bounded(text); err != nil {
+	if err := CheckSize(text); err != nil {
 		return nil, err
 	}
 	if !hasBase {
@@ -33,7 +33,7 @@ func parseURL(text, base string, hasBase bool) (*url.Url, error) {
 	if base == "" {
 		return nil, errors.New("the base is empty")
 	}
-	if err := bounded(base); err != nil {
+	if err := CheckSize(base); err != nil {
 		return nil, err
 	}
 	return parser().ParseRef(base, text)
@@ -44,22 +44,25 @@ var special = map[string]bool{"http": true, "https": true, "ws": true, "wss": tr
 // dropped removes tabs and newlines, which the parser ignores anywhere in a URL.
 var dropped = strings.NewReplacer("\t", "", "\n", "", "\r", "")
 
-// bounded returns an error if the URL in text exceeds maxURL, maxAuthority or maxSegments.
-func bounded(text string) error {
+// CheckSize returns an error if the URL in text exceeds maxURL, maxAuthority or maxSegments.
+func CheckSize(text string) error {
 	if len(text) > maxURL {
 		return fmt.Errorf("it is longer than %d bytes", maxURL)
 	}
 	if len(text) < maxSegments { // too short to exceed maxSegments or maxAuthority
 		return nil
 	}
-	text = dropped.Replace(text)
+	text = strings.TrimLeftFunc(dropped.Replace(text), func(r rune) bool { return r <= ' ' })
 	if i := strings.IndexAny(text, "?#"); i >= 0 {
 		text = text[:i]
 	}
 	scheme, rest, ok := strings.Cut(text, ":")
-	scheme = strings.ToLower(strings.TrimLeft(scheme, "\x00\x01\x02\x03\x04\x05\x06\x07\x08\v\f\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f "))
+	scheme = strings.ToLower(scheme)
 	switch {
 	case !ok || !isScheme(scheme):
+		if len(text)-len(strings.TrimLeft(text, `/\`)) < 2 {
+			return segments(text) // a relative URL without an authority
+		}
 		rest = text
 	case !special[scheme] && !strings.HasPrefix(rest, "/"):
 		return nil // the URL has an opaque path, with no authority or segments to limit

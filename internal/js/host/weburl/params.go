@@ -16,7 +16,7 @@ import (
 type params struct {
 	c       *classes
 	list    []param
-	changed func(query string) // updates the associated URL, if any
+	changed bool // the associated URL, if any, has an outdated query
 }
 
 type param struct{ name, value string }
@@ -72,10 +72,7 @@ func (p *params) String() string {
 }
 
 func (p *params) update(list []param) goja.Value {
-	p.list = list
-	if p.changed != nil {
-		p.changed(p.String())
-	}
+	p.list, p.changed = list, true
 	return goja.Undefined()
 }
 

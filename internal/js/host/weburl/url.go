@@ -143,6 +143,10 @@ var parts = map[string]struct {
 // Get implements goja.DynamicObject.
 func (w *webURL) Get(key string) goja.Value {
 	rt := w.c.vm.Runtime()
+	if p := w.params; p != nil && p.changed && (key == "href" || key == "search") {
+		w.u.SetSearch(p.String())
+		p.changed = false
+	}
 	switch key {
 	case "href":
 		return rt.ToValue(w.u.Href(false))
@@ -150,7 +154,7 @@ func (w *webURL) Get(key string) goja.Value {
 		return rt.ToValue(origin(w.u))
 	case "searchParams":
 		if w.obj == nil {
-			w.params = &params{c: w.c, list: parse(w.u.Query()), changed: w.u.SetSearch}
+			w.params = &params{c: w.c, list: parse(w.u.Query())}
 			w.obj = w.c.newParams(w.params)
 		}
 		return w.obj
@@ -178,9 +182,11 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 		*w.u = *u
 	} else if w.fits(key, text) {
 		parts[key].set(w.u, text)
+	} else {
+		return true
 	}
 	if w.params != nil && (key == "href" || key == "search") {
-		w.params.list = parse(w.u.Query())
+		w.params.list, w.params.changed = parse(w.u.Query()), false
 	}
 	return true
 }
