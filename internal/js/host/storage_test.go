@@ -37,6 +37,7 @@ func TestStorageModule(t *testing.T) {
 		"ttl of NaN":          {Code: `setCache("k", 1, { ttl: NaN })`, Err: `TypeError: setCache: expected ttl as a number of seconds, got NaN`},
 		"ttl of a text":       {Code: `setCache("k", 1, { ttl: "5m" })`, Err: `TypeError: setCache: expected ttl as a number of seconds, got string`},
 		"ttl as options":      {Code: `setCache("k", 1, 60)`, Err: `TypeError: setCache: expected options like { ttl: 60 }, got number`},
+		"long ids":            {Code: `const id = "x".repeat(2000); setCache(id + 1, 1); setCache(id + 2, 2); return [getCache(id + 1), getCache(id + 2), getCache(id)]`, Want: `[1,2,null]`},
 		"empty id":            {Code: `setCache("", 1)`, Err: `TypeError: cache id cannot be empty`},
 		"empty id, get":       {Code: `getCache("")`, Err: `TypeError: cache id cannot be empty`},
 		"id that is no text":  {Code: `getCache(5)`, Err: `TypeError: getCache: expected the id of the cached value, a string, got number`},
@@ -57,6 +58,7 @@ func TestStorageNamespaces(t *testing.T) {
 		{"b", `return getCache("k")`, `null`},
 		{"b", `setCache("k", "of b")`, ""},
 		{"a", `return getCache("k")`, `"of a"`},
+		{"b", `for (const c of "12345") setCache(c.repeat(13 << 20), 1)`, ""},
 		{"b", `deleteCache("k")`, ""},
 		{"a", `return getCache("k")`, `"of a"`},
 	}

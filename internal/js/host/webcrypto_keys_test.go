@@ -126,14 +126,16 @@ func TestRSA(t *testing.T) {
 			if (alg.name !== "RSA-PSS") results.push(await s.verify(alg, p, b("SIGNATURE", "base64"), b("text")), out(sig, "base64"));
 		}
 		const oaep = { name: "RSA-OAEP", hash: "SHA-256" }, data = await s.encrypt(oaep, await s.importKey("spki", spki, oaep, true, ["encrypt"]), b("text"));
-		const opener = await s.importKey("pkcs8", pkcs8, oaep, true, ["decrypt"]);
+		const opener = await s.importKey("pkcs8", pkcs8, oaep, true, ["decrypt", "unwrapKey"]);
 		results.push([out(await s.decrypt(oaep, opener, data), "utf8"), await failure(s.decrypt({ ...oaep, label: b("x") }, opener, data)), (await s.exportKey("jwk", opener)).alg]);
+		const unwrap = (alg) => s.unwrapKey("raw", data, opener, oaep, alg, true, ["sign"]), key = unwrap({ name: "HMAC", hash: "SHA-1" });
+		results.push(await Promise.race([key, "pending"]), out(await s.exportKey("raw", await key), "utf8"), await unwrap("RC4").catch((e) => e.name));
 		return results`)
 	got, err := webCryptoHost.Eval(t, code)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `[[true,false,false,2048,[1,0,1],"RS256",true,true],true,"` + b64(signature) + `",[true,false,false,2048,[1,0,1],"PS256",true,true],["text","DOM OperationError: decrypt: the data was not encrypted with this key, or has changed","RSA-OAEP-256"]]`
+	want := `[[true,false,false,2048,[1,0,1],"RS256",true,true],true,"` + b64(signature) + `",[true,false,false,2048,[1,0,1],"PS256",true,true],["text","DOM OperationError: decrypt: the data was not encrypted with this key, or has changed","RSA-OAEP-256"],"pending","text","NotSupportedError"]`
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

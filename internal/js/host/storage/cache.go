@@ -2,6 +2,7 @@ package storage
 
 import (
 	"math"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,7 +15,8 @@ import (
 const (
 	maxTotal = 64 << 20
 	maxValue = maxTotal / 8
-	overhead = 256 // approximate size of an entry, excluding its id and value
+	maxID    = 1024 // the rest of a longer id is replaced with a digest
+	overhead = 256  // approximate size of an entry, excluding its id and value
 )
 
 // Cache is an LRU cache of JSON values, limited to 64 MiB across all namespaces. It has no goroutine: an expired entry
@@ -69,6 +71,7 @@ func (c *Cache) get(k key) []byte {
 // that the value does not expire.
 func (c *Cache) set(k key, value []byte, expires time.Time) {
 	e := entry{value, expires}
+	k.id = strings.Clone(k.id) // a substring would keep its whole source, such as a body, in memory
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.entries.Remove(k)

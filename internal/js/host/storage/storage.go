@@ -4,6 +4,8 @@
 package storage
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"math"
 	"time"
 
@@ -28,10 +30,14 @@ func keyOf(vm *js.VM, what string, id goja.Value) key {
 	if !goja.IsString(id) {
 		vm.ThrowType("%s: expected the id of the cached value, a string, got %s", what, native.TypeName(id))
 	}
-	if id.String() == "" {
+	name := id.String()
+	if name == "" {
 		vm.ThrowType("cache id cannot be empty")
 	}
-	return key{native.Namespace(vm, what), id.String()}
+	if len(name) > maxID {
+		vm.Work(len(name), func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) })
+	}
+	return key{native.Namespace(vm, what), name}
 }
 
 // setCache implements setCache(id, value, {ttl}), which stores a copy of the value as JSON.

@@ -185,15 +185,20 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 	data := bytesOf(vm, "unwrapKey", args[1])
 	p := paramsOf(vm, "unwrapKey", args[3])
 	by := keyArg(p, args[2])
-	plain, err := decryption(p, by)(data)
-	if err != nil {
-		return done(nil, domexception.Errorf("OperationError", "unwrapKey: the key was not wrapped with this one, or has changed"))
-	}
-	v := vm.ArrayBuffer(plain)
-	if format == "jwk" {
-		v = native.ParseJSON(vm, plain)
-	}
-	return importKey(vm, []goja.Value{args[0], v, args[4], args[5], args[6]})
+	do := decryption(p, by)
+	importArgs := []goja.Value{args[0], nil, args[4], args[5], args[6]}
+	return job{slow: by.scheme.slow, size: len(data), do: func() (any, error) {
+		plain, err := do(data)
+		if err != nil {
+			return nil, domexception.Errorf("OperationError", "unwrapKey: the key was not wrapped with this one, or has changed")
+		}
+		return func() job {
+			if importArgs[1] = vm.ArrayBuffer(plain); format == "jwk" {
+				importArgs[1] = native.ParseJSON(vm, plain)
+			}
+			return importKey(vm, importArgs)
+		}, nil
+	}}
 }
 
 // wrapStart is the default initial value of the AES key wrap (RFC 3394). unwrapAES checks it to detect a wrong key or

@@ -86,7 +86,8 @@ func holdsIntegers(t reflect.Type) bool {
 }
 
 // job is a crypto.subtle call whose arguments have been parsed. The function in do computes the result: a []byte, a
-// bool, a *key, a *keyPair or a *jwk. It may run on another goroutine, so it must not use the VM.
+// bool, a *key, a *keyPair, a *jwk, or a func() job that continues on the VM. do may run on another goroutine, so it
+// must not use the VM.
 type job struct {
 	slow bool // run on another goroutine
 	size int  // bytes of input
@@ -120,8 +121,8 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 		vm.Work(j.size, func() { v, err = j.do() })
 		if err != nil {
 			reject(vm.Error(err))
-		} else {
-			resolve(result(vm, v))
+		} else if ex := vm.Runtime().Try(func() { resolve(result(vm, v)) }); ex != nil {
+			reject(ex.Value())
 		}
 		return promise
 	})
@@ -145,6 +146,10 @@ func queued(ctx context.Context, do func() (any, error)) (any, error) {
 // result converts a job's result to a JavaScript value.
 func result(vm *js.VM, v any) goja.Value {
 	switch v := v.(type) {
+	case func() job:
+		next, err := v().do()
+		vm.Must(err)
+		return result(vm, next)
 	case []byte:
 		return vm.ArrayBuffer(v)
 	case *key:
