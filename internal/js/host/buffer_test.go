@@ -163,3 +163,9 @@ func FuzzBufferText(f *testing.F) {
 		}
 	})
 }
+
+func TestBufferAllocWithNew(t *testing.T) {
+	bufferHost.Run(t, map[string]hosttest.Case{
+		"allocUnsafeSlow": {Code: `const f = Buffer.allocUnsafeSlow; return [new f(1), f(2)].map(x => x.toString("hex"))`, Want: `["00","0000"]`},
+	})
+}

@@ -26,6 +26,7 @@ func TestNodePath(t *testing.T) {
 	nodeHost(`import path, { join } from "node:path";`).Run(t, map[string]hosttest.Case{
 		"join":      {Code: `return [join("/a", "..", "..", "b/"), join("a", "../../c"), join(""), join("a//b", "./c")]`, Want: `["/b/","../c",".","a/b/c"]`},
 		"normalize": {Code: `return ["/", "./", "a/..", "../a/./b/..", "//x"].map(path.normalize)`, Want: `["/","./",".","../a","/x"]`},
+		"dots":      {Code: `return ["/..data/x", "/../...", "/../../a"].map(path.normalize)`, Want: `["/..data/x","/...","/a"]`},
 		"resolve":   {Code: `return [path.resolve("/a/b", "../c"), path.resolve("/a", "/b", "c"), path.relative("/a/b/c", "/a/d")]`, Want: `["/a/c","/b/c","../../d"]`},
 		"parts":     {Code: `return [path.dirname("/a/b/"), path.dirname("a"), path.dirname("/a"), path.basename("/a/b.ts", ".ts"), path.extname("a.b.ts"), path.extname(".env"), path.extname("a.")]`, Want: `["/a",".","/","b",".ts","","."]`},
 		"parse":     {Code: `return [path.parse("/x/a.ts"), path.format({ dir: "/x", name: "a", ext: ".ts" })]`, Want: `[{"root":"/","dir":"/x","base":"a.ts","ext":".ts","name":"a"},"/x/a.ts"]`},
@@ -44,6 +45,7 @@ func TestNodeEvents(t *testing.T) {
 		"error":        {Code: `new EventEmitter().emit("error", new Error("oh"))`, Err: `Error: oh`},
 		"inherited":    {Code: `class A extends EventEmitter { #x = 1; x() { return this.#x } } function B() { EventEmitter.call(this) } Object.setPrototypeOf(B.prototype, EventEmitter.prototype); const b = new B(); let n = 0; b.on("x", () => n++); b.emit("x"); return [new A().x(), n, new A() instanceof EventEmitter]`, Want: `[1,1,true]`},
 		"once":         {Code: `const e = new EventEmitter(); queueMicrotask(() => e.emit("a", 1, 2)); return once(e, "a")`, Want: `[1,2]`},
+		"aborted":      {Code: `const e = new EventEmitter(), signal = { addEventListener: (_, f) => setTimeout(f), removeEventListener() {} }; return once(e, "a", { signal }).catch((x) => [x.name, e.eventNames()])`, Want: `["AbortError",[]]`},
 		"required":     {Code: `const E = require("events"); return [E === EventEmitter, typeof new E().on, E.EventEmitter === E]`, Want: `[true,"function",true]`},
 		"no listener":  {Code: `new EventEmitter().on("a")`, Err: `TypeError: events: expected a function as listener, got undefined`},
 		"removed late": {Code: `const e = new EventEmitter(), log = []; const b = () => log.push("b"); e.on("a", () => e.off("a", b)); e.on("a", b); e.emit("a"); e.emit("a"); return log`, Want: `["b"]`}, //nolint:dupword // it emits twice
@@ -61,6 +63,7 @@ func TestNodeAssert(t *testing.T) {
 			Code: `return [fails(() => assert(0, "no")), fails(() => assert.strictEqual(1, "1"))[0], fails(() => assert.deepStrictEqual({ a: 1 }, { a: 1, b: 2 }))[0], fails(() => assert.deepStrictEqual([1], { 0: 1 }))[0], fails(() => assert.throws(() => {}))]`,
 			Want: `[[true,"no"],true,true,true,[true,"Missing expected exception."]]`,
 		},
+		"length":  {Code: `assert.deepStrictEqual({ length: { cm: 1 } }, { length: { cm: 1 } }); return fails(() => assert.deepEqual([], Array(1)))[0]`, Want: `true`},
 		"circles": {Code: `const a = {}, b = {}; a.x = a; b.x = b; assert.deepEqual(a, b); return 1`, Want: `1`},
 	})
 }
@@ -68,6 +71,7 @@ func TestNodeAssert(t *testing.T) {
 func TestNodeQuerystring(t *testing.T) {
 	nodeHost(`import querystring from "querystring";`).Run(t, map[string]hosttest.Case{
 		"parse":     {Code: `return querystring.parse("a=1&a=2&b=x+y&c&d=%E9&e=%C3%A9=")`, Want: `{"a":["1","2"],"b":"x y","c":"","d":"�","e":"é="}`},
+		"defaults":  {Code: `return [querystring.stringify({ a: 1, b: NaN }, null, null), querystring.parse("a=1&b=2", null, null)]`, Want: `["a=1&b=",{"a":"1","b":"2"}]`},
 		"stringify": {Code: `return querystring.stringify({ a: ["1", 2], b: "x y", c: null, d: true })`, Want: `"a=1&a=2&b=x%20y&c=&d=true"`},
 	})
 }
@@ -90,6 +94,7 @@ func TestNodeCrypto(t *testing.T) {
 		},
 		"random":       {Code: `return [randomBytes(4).length, randomBytes(0).length, webcrypto.getRandomValues(new Uint8Array(2)).length, typeof subtle.digest, subtle === webcrypto.subtle]`, Want: `[4,0,2,"function",true]`},
 		"same":         {Code: `return timingSafeEqual(Buffer.from("a"), Buffer.from("a"))`, Want: `true`},
+		"callback":     {Code: `return new Promise((done) => crypto.randomInt(1, 2, (_, n) => done(n)))`, Want: `1`},
 		"other length": {Code: `timingSafeEqual(Buffer.from("a"), Buffer.from("ab"))`, Err: `RangeError: Input buffers must have the same byte length`},
 		"other keys":   {Code: `crypto.createPublicKey("x")`, Err: `Error: createPublicKey is not supported: use crypto.subtle, or the package jose for tokens`},
 	})

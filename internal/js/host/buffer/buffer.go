@@ -67,6 +67,10 @@ func newClass(vm *js.VM) *class {
 	native.Define(vm, proto, "constructor", c.ctor)
 	native.Define(vm, c.ctor, "name", rt.ToValue("Buffer"))
 	c.vm.Must(c.ctor.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
+	// Packages such as cbor-x call this function with "new".
+	native.Define(vm, c.ctor, "allocUnsafeSlow", rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
+		return alloc("Buffer.allocUnsafeSlow")(c, goja.FunctionCall{Arguments: call.Arguments}).ToObject(rt)
+	}))
 	c.vm.Must(shared.SetPrototype(parent.Get("prototype").(*goja.Object)))
 	c.vm.Must(statics.SetPrototype(parent))
 	c.vm.Must(c.ctor.SetPrototype(statics))

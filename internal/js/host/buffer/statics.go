@@ -12,12 +12,11 @@ import (
 )
 
 var statics = map[string]native.Method[*class]{
-	"from":            {Arity: 3, Call: (*class).from},
-	"alloc":           {Arity: 3, Call: alloc("Buffer.alloc")},
-	"allocUnsafe":     {Arity: 1, Call: alloc("Buffer.allocUnsafe")},
-	"allocUnsafeSlow": {Arity: 1, Call: alloc("Buffer.allocUnsafeSlow")},
-	"concat":          {Arity: 2, Call: (*class).concat},
-	"byteLength":      {Arity: 2, Call: (*class).byteLength},
+	"from":        {Arity: 3, Call: (*class).from},
+	"alloc":       {Arity: 3, Call: alloc("Buffer.alloc")},
+	"allocUnsafe": {Arity: 1, Call: alloc("Buffer.allocUnsafe")},
+	"concat":      {Arity: 2, Call: (*class).concat},
+	"byteLength":  {Arity: 2, Call: (*class).byteLength},
 	"compare": {Arity: 2, Call: func(c *class, call goja.FunctionCall) goja.Value {
 		a, b := c.data("Buffer.compare", call.Argument(0)), c.data("Buffer.compare", call.Argument(1))
 		return c.vm.Runtime().ToValue(bytes.Compare(a, b))

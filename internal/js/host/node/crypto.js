@@ -53,7 +53,12 @@
 			if (callback === undefined) return random;
 			queueMicrotask(() => callback(null, random));
 		},
-		randomInt: host.randomInt,
+		randomInt(...args) {
+			if (typeof args.at(-1) !== "function") return host.randomInt(...args);
+			const callback = args.pop();
+			const random = host.randomInt(...args);
+			queueMicrotask(() => callback(undefined, random));
+		},
 		randomUUID: host.randomUUID,
 		scrypt(password, salt, keylen, options, callback) {
 			if (callback === undefined) [options, callback] = [undefined, options];

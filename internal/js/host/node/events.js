@@ -71,9 +71,17 @@
 
 	EventEmitter.EventEmitter = EventEmitter;
 	// once waits for an event of an emitter, or for its error.
-	EventEmitter.once = (emitter, name) => new Promise((resolve, reject) => {
-		const done = (...args) => { emitter.removeListener("error", fail); resolve(args); };
-		const fail = (error) => { emitter.removeListener(name, done); reject(error); };
+	EventEmitter.once = (emitter, name, { signal } = {}) => new Promise((resolve, reject) => {
+		const stop = () => {
+			emitter.removeListener(name, done);
+			emitter.removeListener("error", fail);
+			signal?.removeEventListener("abort", abort);
+		};
+		const done = (...args) => { stop(); resolve(args); };
+		const fail = (error) => { stop(); reject(error); };
+		const abort = () => fail(Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" }));
+		if (signal?.aborted) return abort();
+		signal?.addEventListener("abort", abort);
 		emitter.once(name, done);
 		if (name !== "error") emitter.once("error", fail);
 	});

@@ -8,7 +8,7 @@
 			if (part !== ".." || parts.at(-1) === ".." || (parts.length === 0 && !absolute)) parts.push(part);
 			else parts.pop();
 		}
-		return parts.join("/").replace(/^(\.\.\/?)+/, (up) => (absolute ? "" : up));
+		return parts.join("/");
 	};
 	const text = (path) => {
 		if (typeof path !== "string") throw new TypeError(`path: expected a string, got ${path === null ? "null" : typeof path}`);

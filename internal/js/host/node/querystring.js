@@ -9,9 +9,11 @@
 		}
 	};
 	const escape = (text) => encodeURIComponent(text);
-	const primitive = (v) => (["string", "number", "boolean", "bigint"].includes(typeof v) ? String(v) : "");
+	const primitive = (v) => (["string", "boolean", "bigint"].includes(typeof v) || Number.isFinite(v) ? String(v) : "");
 
-	const parse = (text, separator = "&", equals = "=", options) => {
+	const parse = (text, separator, equals, options) => {
+		separator ||= "&";
+		equals ||= "=";
 		const all = Object.create(null);
 		const decode = options?.decodeURIComponent ?? querystring.unescape;
 		const max = options?.maxKeys ?? 1000;
@@ -29,7 +31,9 @@
 		return all;
 	};
 
-	const stringify = (object, separator = "&", equals = "=", options) => {
+	const stringify = (object, separator, equals, options) => {
+		separator ||= "&";
+		equals ||= "=";
 		const encode = options?.encodeURIComponent ?? querystring.escape;
 		if (object === null || typeof object !== "object") return "";
 		return Object.entries(object)

@@ -65,7 +65,7 @@
 			return equal(new Uint8Array(a), new Uint8Array(b));
 		}
 		const keys = Object.keys(a);
-		return a.length === b.length && keys.length === Object.keys(b).length && keys.every((key) => Object.hasOwn(b, key) && equal(a[key], b[key]));
+		return (!Array.isArray(a) || a.length === b.length) && keys.length === Object.keys(b).length && keys.every((key) => Object.hasOwn(b, key) && equal(a[key], b[key]));
 	}
 
 	return {
