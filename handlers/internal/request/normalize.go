@@ -2,6 +2,7 @@ package request
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,12 +48,17 @@ func NormalizeHost(r *http.Request) {
 }
 
 // setUpgrade adds the Upgrade header of HTTP/1.1 to a WebSocket request over HTTP/2 or HTTP/3, for conditions and
-// modules that check it.
+// modules that check it. It removes an offer such as h2c: if the upstream accepted it, the client's later requests would
+// pass through the tunnel without routing or policies.
 func setUpgrade(r *http.Request) {
 	if httpmsg.Connects(r) {
 		r.Header.Set("Upgrade", "websocket")
+	} else if slices.ContainsFunc(r.Header["Upgrade"], offersHTTP.MatchString) {
+		delete(r.Header, "Upgrade")
 	}
 }
+
+var offersHTTP = regexp.MustCompile(`(?i)(^|[,\s])(h2c?|http|tls)\b`)
 
 // RestoreEscapes restores the client's percent-encoding in a path that Caddy's rewrite directive has decoded.
 func RestoreEscapes(r *http.Request) {
