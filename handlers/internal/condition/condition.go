@@ -16,6 +16,7 @@ import (
 	"cel.dev/cel-go/cel"
 	"cel.dev/cel-go/common/ast"
 	"cel.dev/cel-go/common/types"
+	"cel.dev/cel-go/common/types/ref"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
@@ -145,19 +146,29 @@ func (c *Condition) inspect(e ast.Expr) error {
 	case !slices.Contains(operators, name):
 		return fmt.Errorf("%s cannot be used here", strings.Trim(name, "_@"))
 	case name == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
-		args[1].SetKindCase(ast.NewExprFactory().NewCall(args[1].ID(), listFunc, args[1].AsCall().Args()...))
-	case slices.ContainsFunc(args, hasNull): // an unset placeholder equals both '' and null
-		for _, arg := range args {
-			if arg.AsCall().FunctionName() == placeholderFunc {
-				arg.SetKindCase(ast.NewExprFactory().NewCall(arg.ID(), nullableFunc, arg.AsCall().Args()...))
-			}
-		}
+		readWith(listFunc, args[1])
+	case hasLiteral(args, types.BoolType, types.IntType, types.UintType, types.DoubleType) && !hasLiteral(args, types.StringType):
+		readWith(typedFunc, args...)
+	case hasLiteral(args, types.NullType): // an unset placeholder equals both '' and null
+		readWith(nullableFunc, args...)
 	}
 	return nil
 }
 
-func hasNull(e ast.Expr) bool {
-	return e.AsLiteral() == types.NullValue || slices.ContainsFunc(e.AsList().Elements(), hasNull)
+// readWith replaces the function that reads the placeholders among args.
+func readWith(function string, args ...ast.Expr) {
+	for _, arg := range args {
+		if arg.AsCall().FunctionName() == placeholderFunc {
+			arg.SetKindCase(ast.NewExprFactory().NewCall(arg.ID(), function, arg.AsCall().Args()...))
+		}
+	}
+}
+
+// hasLiteral reports whether args, or a list among them, has a literal of one of the types.
+func hasLiteral(args []ast.Expr, of ...ref.Type) bool {
+	return slices.ContainsFunc(args, func(e ast.Expr) bool {
+		return e.Kind() == ast.LiteralKind && slices.Contains(of, e.AsLiteral().Type()) || hasLiteral(e.AsList().Elements(), of...)
+	})
 }
 
 // LiveInput names something that the condition reads and only a real request has, or returns "".

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"reflect"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -23,7 +24,8 @@ const (
 	requestVar      = caddyhttp.CELRequestVarName
 	placeholderFunc = caddyhttp.CELPlaceholderFuncName // returns '' for an unset placeholder
 	nullableFunc    = "ph_or_null"
-	listFunc        = "ph_list" // for the right side of in
+	typedFunc       = "ph_typed" // for comparisons with a boolean or a number, which no string equals
+	listFunc        = "ph_list"  // for the right side of in
 )
 
 var requestType = sync.OnceValue(func() *cel.Type { return cel.OpaqueType("http.Request") })
@@ -49,11 +51,18 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 		}))
 	}
 	all := []cel.EnvOption{cel.ClearMacros(), cel.Variable(requestVar, requestType())}
-	for name, unset := range map[string]ref.Val{placeholderFunc: types.String(""), nullableFunc: types.NullValue} {
+	for name, unset := range map[string]ref.Val{placeholderFunc: types.String(""), nullableFunc: types.NullValue, typedFunc: types.NullValue} {
 		all = append(all, function(name, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
 			switch value := in.placeholder(string(key.(types.String))).(type) {
 			case nil:
 				return unset
+			case string:
+				if value == "" { // also a missing header or claim
+					return unset
+				} else if name == typedFunc {
+					return typed(value)
+				}
+				return types.String(value)
 			case pkix.Name:
 				return types.String(value.String())
 			default:
@@ -77,6 +86,20 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 		}))
 	}
 	return cel.NewEnv(all...)
+}
+
+// typed returns the boolean or number that a string spells, or else the string.
+func typed(text string) ref.Val {
+	if text == "true" || text == "false" {
+		return types.Bool(text == "true")
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return types.Int(n)
+	}
+	if n, err := strconv.ParseFloat(text, 64); err == nil {
+		return types.Double(n)
+	}
+	return types.String(text)
 }
 
 // precompileMatcher builds a matcher with constant arguments once, instead of for each request.
