@@ -56,6 +56,17 @@ func TestWhen(t *testing.T) {
 	}
 }
 
+func TestWhenBrackets(t *testing.T) {
+	step := resource.Step{Policy: "ip", Options: json.RawMessage(`{"deny": "192.0.2.1"}`), When: "{query.a} == 'x'"}
+	for query, want := range map[string]int{
+		"a[]=x": 403, "a%5B0%5D=x": 403, "[a]=x": 403, "a=y&a[]=x": 403, "a[]=y": 200, "ab[]=x": 200, "b[a]=x": 200, "[]=x&]": 200,
+	} {
+		if w := through(t, httptest.NewRequest("GET", "/?"+query, nil), "192.0.2.1", step); w.Code != want {
+			t.Errorf("%s: got %d, want %d", query, w.Code, want)
+		}
+	}
+}
+
 // A WebSocket is a GET in every version of HTTP.
 func TestWhenWebSocket(t *testing.T) {
 	for _, when := range []string{"method('GET')", "{http.request.method} == 'GET'", "{http.request.uri.path} == '/chat'"} {

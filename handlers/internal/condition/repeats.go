@@ -8,6 +8,8 @@ import (
 
 	"cel.dev/cel-go/common/ast"
 	"cel.dev/cel-go/common/types"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 )
 
 // The beginnings of the placeholders for headers and cookies.
@@ -89,11 +91,11 @@ func (c *Condition) Repeats(r *http.Request) (most int) {
 	return most
 }
 
-// countParam counts the values of a query parameter, and reports whether one has its name in another letter case or
-// with needless escapes. nginx and ASP.NET ignore the case of names, and nginx does not decode them.
+// countParam counts the values of a query parameter, and reports whether one has its name in another spelling. That
+// includes needless escapes, because nginx does not decode names.
 func countParam(query, name string) (count int, respelled bool) {
 	for pair := range strings.SplitSeq(query, "&") {
-		if decoded := queryName(pair); strings.EqualFold(decoded, name) {
+		if setsParam(pair, name) {
 			written, _, _ := strings.Cut(pair, "=")
 			count, respelled = count+1, respelled || written != name && written != url.QueryEscape(name)
 		}
@@ -110,7 +112,8 @@ func selectParam(query, name string, nth int) string {
 	for pair := range strings.SplitSeq(query, "&") {
 		if !strings.EqualFold(queryName(pair), name) {
 			kept = append(kept, pair)
-		} else if _, value, _ := strings.Cut(pair, "="); nth > 0 {
+		}
+		if _, value, _ := strings.Cut(pair, "="); nth > 0 && setsParam(pair, name) {
 			selected = url.QueryEscape(name) + "=" + value
 			nth--
 		}
@@ -119,6 +122,14 @@ func selectParam(query, name string, nth int) string {
 		kept = append(kept, selected)
 	}
 	return strings.Join(kept, "&")
+}
+
+// setsParam reports whether an upstream may take a pair for a value of a parameter. nginx and ASP.NET ignore the case of
+// names. Express 4, PHP and Rails read a[]=1 as a value of a.
+func setsParam(pair, name string) bool {
+	written := queryName(pair)
+	rest, ok := strings.CutPrefix(request.BracketName(written), name)
+	return ok && (rest == "" || rest[0] == '[') || strings.EqualFold(written, name)
 }
 
 func queryName(pair string) string {

@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"mime/multipart"
 	"net/url"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -34,7 +36,37 @@ func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation)
 	if plain, err := url.QueryUnescape(encoded); err == nil && !utf8.ValidString(plain) {
 		violations = append(violations, violation{s.part, "must be valid UTF-8"})
 	}
-	return append(violations, s.checkFields(fields)...)
+	if violations = append(violations, s.checkFields(fields)...); violations != nil {
+		return violations
+	}
+	return s.checkBrackets(fields)
+}
+
+// checkBrackets checks fields as Express 4, PHP and Rails read them: an undeclared a[] or a[b] is a part of a.
+func (s *partSchema) checkBrackets(fields map[string][]string) []violation {
+	var read map[string][]string
+	var styles map[string]serialization
+	for key, texts := range fields {
+		normal := request.BracketName(key)
+		name, _, _ := strings.Cut(normal, "[")
+		if s.properties[key] != nil || s.properties[name] == nil || key == normal && s.styles[name].Style == "deepObject" {
+			continue
+		}
+		if read == nil {
+			read, styles = maps.Clone(fields), maps.Clone(s.styles)
+		}
+		styles[name] = serialization{Style: "deepObject", Explode: new(bool)}
+		if key != normal {
+			read[normal] = append(read[normal], texts...)
+			delete(read, key)
+		}
+	}
+	if read == nil {
+		return nil
+	}
+	deep := *s
+	deep.styles = styles
+	return deep.checkFields(read)
 }
 
 // escapeReserved encodes the semicolons in the fields with allow_reserved. Some upstreams split there, so one that is

@@ -83,6 +83,7 @@ func TestQuery(t *testing.T) {
 	for options, queries := range map[string]map[string]string{
 		`query: {$defs: {n: {type: integer}}, allOf: [{properties: {a: {$ref: "#/$defs/n"}, b: {anyOf: [{type: boolean}, {type: "null"}]}, c: {items: {enum: [1, 2]}, type: array}}}]}`: {
 			"a=1&b=true&c=1&c=2": "", "a=x": "query.a must be an integer", "b=1": "query.b must be", "c=3": "query.c[0] must be one of",
+			"c[]=1&c[]=2&z[]=x": "", "c[]=3": "query.c[0] must be one of", "[a]=x": "query.a must", "a[b]c=1": "query.a must", "a=1&a[]=x": "query.a must",
 		},
 		`query: {additionalProperties: {type: integer}, properties: {s: {}}}`: {"a=1&s=x": "", "a=x": "query.a must be an integer"},
 		`{query: {properties: {f: {maxLength: 9}, n: {type: integer}, s: {}}}, styles: {query.f: {allow_reserved: true}}}`: {

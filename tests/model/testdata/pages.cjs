@@ -1,4 +1,4 @@
-// An Express application with default settings. Its headers tell which page it has served.
+// An Express application. Its headers tell which page it has served.
 // The arguments are a directory of static files, and the paths of the pages.
 const express = require("express");
 const { relative } = require("node:path");
@@ -28,6 +28,7 @@ function serve(router, pattern, path) {
 }
 
 const app = express();
+app.set("query parser", "extended"); // the default before Express 5
 app.use((req, res, next) => (res.set("X-Upstream", "express"), next()));
 const admin = express.Router();
 app.use("/admin", admin);
