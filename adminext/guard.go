@@ -1,6 +1,7 @@
 package adminext
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"net/netip"
 	"slices"
@@ -12,11 +13,53 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 )
 
+// demandsCertificates reports whether only clients with a trusted certificate reach the route that is being provisioned.
+// The sites of a server have separate connection policies.
 func demandsCertificates(server *caddyhttp.Server) bool {
-	return slices.ContainsFunc(server.TLSConnPolicies, func(policy *caddytls.ConnectionPolicy) bool {
-		client := policy.ClientAuthentication
-		return client != nil && slices.Contains([]string{"", "require", "require_and_verify"}, client.Mode)
+	return len(server.TLSConnPolicies) > 0 && !slices.ContainsFunc(serverNames(server), func(name string) bool {
+		for _, policy := range server.TLSConnPolicies {
+			undecided := len(policy.MatchersRaw)
+			var sni caddytls.MatchServerName
+			if name != "" && json.Unmarshal(policy.MatchersRaw["sni"], &sni) == nil {
+				if !sni.Match(&tls.ClientHelloInfo{ServerName: name}) {
+					continue
+				}
+				undecided--
+			}
+			if open := !policy.Drop && !verifies(policy.ClientAuthentication); open || undecided == 0 {
+				return open
+			}
+		}
+		return false // the handshake fails
 	})
+}
+
+// serverNames returns the TLS server names that lead to the route that is being provisioned. "" stands for any name.
+func serverNames(server *caddyhttp.Server) (names []string) {
+	i := slices.IndexFunc(server.Routes, func(route caddyhttp.Route) bool { return len(route.HandlersRaw) > 0 })
+	if i < 0 || len(server.Routes[i].MatcherSets) == 0 || server.StrictSNIHost == nil || !*server.StrictSNIHost {
+		return []string{""}
+	}
+	for _, set := range server.Routes[i].MatcherSets {
+		hosts := []string{""}
+		for _, matcher := range set {
+			if m, ok := matcher.(*caddyhttp.MatchHost); ok {
+				hosts = *m
+			}
+		}
+		names = append(names, hosts...)
+	}
+	return names
+}
+
+// verifies reports whether clients need a certificate that the configuration trusts. The mode require ignores the trust
+// pool, and require_and_verify without one accepts the certificates of public CAs.
+func verifies(client *caddytls.ClientAuthentication) bool {
+	if client == nil || !slices.Contains([]string{"", "require", "require_and_verify"}, client.Mode) {
+		return false
+	}
+	pool := len(client.CARaw)+len(client.TrustedCACerts)+len(client.TrustedCACertPEMFiles) > 0           //nolint:staticcheck // Caddy still accepts the deprecated fields
+	return pool && client.Mode != "require" || len(client.VerifiersRaw)+len(client.TrustedLeafCerts) > 0 //nolint:staticcheck // as above
 }
 
 // guarded reports whether an authentication handler precedes the dgate_admin handler that is being provisioned. It

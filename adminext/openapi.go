@@ -51,7 +51,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"minRequests":   {"integer", "Number of requests that each step of a canary needs."},
 	"name":          {"string", "Only resources with this name."},
 	"namespace":     {"string", "Name of the namespace. Most lists take * for all."},
-	"offset":        {"integer", "Number of documents to skip."},
+	"offset":        {"integer", "Number of documents to skip. Ignored if after is set."},
 	"period":        {"string", "current (default) or previous."},
 	"rehearse":      {"string", "Duration of a rehearsal, such as 60s."},
 	"route":         {"string", "Only this route."},

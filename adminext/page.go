@@ -19,7 +19,7 @@ const (
 // page holds the pagination parameters of a document listing, and the documents that they select.
 type page struct {
 	limit, offset int
-	after         string // ID to continue after, instead of an offset
+	after         string // ID to continue after; overrides offset, which the CLI also sends for older servers
 	data          []json.RawMessage
 }
 

@@ -119,7 +119,7 @@ func (s *Site) admit(r *http.Request) (visit, error) {
 	}
 	token := bearer(r)
 	switch {
-	case s.open && token == "" && fromBrowser(r) && !rebindingSafe(r.Host):
+	case s.open && token == "" && !certified(r) && fromBrowser(r) && !rebindingSafe(r.Host):
 		return visit{}, refuse(http.StatusForbidden, resource.Unauthorized, "browsers may only use localhost or an IP address here: dgate_admin has no token")
 	case isFree(r):
 		return visit{}, nil

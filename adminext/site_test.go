@@ -1,6 +1,7 @@
 package adminext_test
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -44,6 +45,12 @@ const account = "basic_auth {\n me $2a$04$cfCSavfFTB8oj9IKy2hLiegA4F5RBQAFoPwrVR
 // TestWarning: whoever leaves the door open is told, as far as it can be known.
 func TestWarning(t *testing.T) {
 	t.Setenv("DGATE_TEST_TOKEN", "t")
+	ca := httptest.NewTLSServer(http.NotFoundHandler())
+	ca.Close()
+	pool := "trust_pool inline {\n trust_der " + base64.StdEncoding.EncodeToString(ca.Certificate().Raw) + "\n}"
+	site := func(host, clientAuth, handler string) string {
+		return "https://" + host + " {\n tls internal {\n client_auth {\n" + clientAuth + "\n}\n}\n" + handler + "\n}\n"
+	}
 	tests := map[string]struct {
 		caddyfile string
 		warned    bool
@@ -61,7 +68,14 @@ func TestWarning(t *testing.T) {
 		"authentication with a matcher":  {":8080 {\n dgate_admin\n basic_auth /dgate/*" + strings.TrimPrefix(account, "basic_auth") + "}", false},
 		"authentication around it":       {"http://a {\n " + account + "handle_path /ops/* {\n dgate_admin\n }\n}", false},
 		"another server is asked":        {":8080 {\n forward_auth localhost:1 {\n uri /auth\n }\n dgate_admin\n}", false},
-		"client certificates":            {"https://a {\n tls internal {\n client_auth {\n mode require\n }\n }\n dgate_admin\n}", false},
+		"client certificates":            {site("a", pool, "dgate_admin"), false},
+		"a wildcard site":                {site("*.a.test", pool, "dgate_admin"), false},
+		"any certificate":                {site("a", "mode require", "dgate_admin"), true},
+		"an ignored trust pool":          {site("a", "mode require\n"+pool, "dgate_admin"), true},
+		"certificates of public CAs":     {site("a", "mode require_and_verify", "dgate_admin"), true},
+		"empty client_auth":              {site("a", "", "dgate_admin"), true},
+		"certificates of another site":   {site("a", pool, "respond x") + "https://b {\n dgate_admin\n}", true},
+		"beside an open site":            {site("b", pool, "dgate_admin") + "https://a {\n respond x\n}", false},
 		"certificates, if there are any": {"https://a {\n tls internal {\n client_auth {\n mode request\n }\n }\n dgate_admin\n}", true},
 	}
 	for name, tt := range tests {
