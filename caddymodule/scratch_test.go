@@ -30,7 +30,7 @@ func store(t *testing.T) *admintest.App {
 		&resource.Module{Name: "other", Namespace: ns, Payload: []byte(`export const other = 1`)},
 		&resource.Route{Name: "price", Namespace: ns, Paths: []string{"/price/{id}"}, Methods: []string{"GET"}, Modules: []string{"price", "tax"}},
 		&resource.Module{Name: "step", Namespace: ns, Payload: []byte(`export const requestModifier = () => {}`)},
-		&resource.Service{Name: "stepped", Namespace: ns, URLs: []string{"http://stock.example"}, Use: []byte(`[{"module":"step","options":{"n":7}}]`)},
+		&resource.Service{Name: "test", Namespace: ns, URLs: []string{"http://stock.example"}, Use: []byte(`[{"module":"step","options":{"n":7}}]`)},
 		&resource.Collection{Name: "articles", Namespace: ns},
 		&resource.Document{ID: "7", Collection: "articles", Namespace: ns, Data: []byte(`{"net":10}`)},
 		&resource.Secret{Name: "token", Namespace: ns, Data: "s3cret"},
@@ -68,7 +68,7 @@ export const requestHandler = async (ctx) => {
 			code: `import { other } from "other"; export const requestModifier = (ctx) => { console.log(other) }`,
 			sent: []string{"GET http://upstream.test/a?b=c"}, lines: []string{"info new 1"},
 		},
-		"a step of a service": {
+		"a step of a service named like the generated one": {
 			module: "step", url: "/a", status: http.StatusOK, own: true,
 			code: `export const requestModifier = (ctx) => { console.log(ctx.options.n) }`,
 			sent: []string{"GET http://upstream.test/a"}, lines: []string{"info step 7"},

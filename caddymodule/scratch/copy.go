@@ -3,6 +3,7 @@ package scratch
 import (
 	"bytes"
 	"slices"
+	"strconv"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
@@ -13,9 +14,6 @@ import (
 // most is the maximum number of resources of one kind that addAll copies. It does not apply to modules and routes,
 // which are copied only if the tested module needs them.
 const most = 1000
-
-// ownRoute names the route and service created for a module that no route uses.
-const ownRoute = "test"
 
 // copyOf returns changes that copy module, and the resources that it needs, into a test gateway. If no route uses the
 // module, copyOf adds a test route and returns it as own.
@@ -143,8 +141,21 @@ func (c *copier) addRoute(module *resource.Module) error {
 			}
 		}
 	}
-	service := &resource.Service{Name: ownRoute, Namespace: module.Namespace, URLs: []string{"http://upstream.test"}}
-	c.own = &resource.Route{Name: ownRoute, Namespace: module.Namespace, Paths: []string{"/*"}, Methods: []string{"*"}, Modules: names, Public: true}
+	name, err := c.unusedName(module.Namespace)
+	if err != nil {
+		return err
+	}
+	service := &resource.Service{Name: name, Namespace: module.Namespace, URLs: []string{"http://upstream.test"}}
+	c.own = &resource.Route{Name: name, Namespace: module.Namespace, Paths: []string{"/*"}, Methods: []string{"*"}, Modules: names, Public: true}
 	c.found[service.Key()], c.found[c.own.Key()] = service, c.own
 	return nil
+}
+
+// unusedName returns a name for the generated route and its service that no stored service has.
+func (c *copier) unusedName(namespace string) (string, error) {
+	for name, n := "test", 2; ; name, n = "test-"+strconv.Itoa(n), n+1 {
+		if _, found, err := c.reader.Get(resource.Key{Kind: "service", Namespace: namespace, Name: name}); err != nil || !found {
+			return name, err
+		}
+	}
 }

@@ -108,7 +108,7 @@ func complete(ctx context.Context, gateway *offline.Gateway, route *resource.Rou
 		return err
 	}
 	with := *route
-	with.Service = ownRoute
+	with.Service = route.Name
 	_, err = gateway.Writer().Apply(ctx, change.Change{Object: &with})
 	return err
 }
