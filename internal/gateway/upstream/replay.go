@@ -87,6 +87,11 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	data, err := resource.Encode(&own)
 	sending, delivery = map[string]string{"service": string(data)}, map[string]string{}
 	err = cmp.Or(err, splitFields(sending, "service", sending), splitFields(sending, "service proxy", delivery), splitFields(delivery, "service proxy headers", delivery))
+	transport := maps.Clone(delivery)
+	err = cmp.Or(err, splitFields(transport, "service proxy transport", transport))
+	for _, name := range [...]string{"read_timeout", "write_timeout", "max_response_header_size"} { // they can fail a good response
+		delivery["service proxy transport "+name] = transport["service proxy transport "+name]
+	}
 	for _, name := range [...]string{"load_balancing", "health_checks", "transport", "headers request", "stream_close_delay"} {
 		if name = "service proxy " + name; delivery[name] != "" {
 			sending[name] = delivery[name]
