@@ -19,13 +19,14 @@ import (
 // bundleKey identifies a bundle by the names, languages and sources of its modules, in order.
 type bundleKey [sha256.Size]byte
 
-// keyOf is the key of a list of modules.
-func keyOf(modules []*resource.Module) bundleKey {
+// keyOf is the key of a list of modules in a scope; see [Bundles.Scoped].
+func keyOf(scope string, modules []*resource.Module) bundleKey {
 	h := sha256.New()
 	part := func(b []byte) {
 		h.Write(binary.AppendUvarint(nil, uint64(len(b))))
 		h.Write(b)
 	}
+	part([]byte(scope))
 	for _, m := range modules {
 		part([]byte(m.Namespace))
 		part([]byte(m.Name))
@@ -203,14 +204,18 @@ func (c *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
 type Bundles struct {
 	runtime *Runtime
 	byKey   map[bundleKey]*Bundle
+	scope   string
 }
 
 // NewBundles returns an empty set.
-func (rt *Runtime) NewBundles() Bundles { return Bundles{rt, map[bundleKey]*Bundle{}} }
+func (rt *Runtime) NewBundles() Bundles { return Bundles{rt, map[bundleKey]*Bundle{}, ""} }
+
+// Scoped returns a view of the set whose bundles share no VMs with those of other scopes. [Bundles.Keep] covers all scopes.
+func (b Bundles) Scoped(scope string) Bundles { return Bundles{b.runtime, b.byKey, scope} }
 
 // Get returns the bundle of a list of modules, the entry first.
 func (b Bundles) Get(modules []*resource.Module) *Bundle {
-	key := keyOf(modules)
+	key := keyOf(b.scope, modules)
 	if b.byKey[key] == nil {
 		b.byKey[key] = b.runtime.newBundle(modules, nil)
 	}
