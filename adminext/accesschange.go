@@ -2,6 +2,7 @@ package adminext
 
 import (
 	"bytes"
+	"net/http"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
@@ -10,13 +11,16 @@ import (
 )
 
 // admit returns an error unless the caller has the permission e.need. For a dry run, the lower permission e.dryRun is
-// enough. If the caller is admitted only because of e.dryRun, admit sets c.review.
+// enough. If the caller is admitted only because of e.dryRun, admit sets c.review. It rejects a dry run that the
+// endpoint would execute as a real change.
 func (c *call) admit(e endpoint) error {
 	err := c.rights.meet(e.need)
-	if err == nil || e.dryRun == 0 {
-		return err
+	dryRun, invalid := c.flag("dryRun")
+	readOnly := c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == reads
+	if err == nil && e.dryRun == 0 && !readOnly && (dryRun || invalid != nil) {
+		return resource.Errorf(resource.BadRequest, "this endpoint does not support dryRun, so nothing was changed; preview changes with POST /dgate/api/v1/apply?dryRun=true")
 	}
-	if dryRun, invalid := c.flag("dryRun"); !dryRun || invalid != nil {
+	if err == nil || e.dryRun == 0 || !dryRun {
 		return err
 	}
 	c.review = true

@@ -202,8 +202,7 @@ type endpoint struct {
 	run func(*call) (*reply, error)
 	// need is the permission that the caller must have.
 	need need
-	// dryRun is a lower permission that is enough for requests with dryRun=true. If it is zero, dry runs require the
-	// same permission as other requests.
+	// dryRun is the permission that is enough for requests with dryRun=true. It is zero if the endpoint has no dry run.
 	dryRun need
 	// alive is true if the endpoint works without opening the store.
 	alive bool

@@ -26,7 +26,7 @@ func historyPath(segments []string) bool {
 
 func historyMethods(segments []string) methods {
 	if len(segments) == 3 {
-		return methods{http.MethodPost: {run: revert, need: writes}}
+		return methods{http.MethodPost: {run: revert, need: writes, dryRun: writes}}
 	}
 	return methods{http.MethodGet: {run: showHistory, need: reads}}
 }
