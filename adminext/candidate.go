@@ -142,6 +142,10 @@ func tryCandidate(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	ignored := ignoredParameters(c.r.URL.Query())
+	if err := change.CheckStrict(c.r.Context(), ignored); err != nil {
+		return nil, err
+	}
 	record.Author = state.OriginOf(c.r.Context()).Author
 	changes, err := c.readBatch()
 	if err != nil {
@@ -153,7 +157,7 @@ func tryCandidate(c *call) (*reply, error) {
 	if err != nil {
 		return nil, batch.Locate(err, changes)
 	}
-	return dataReply(http.StatusOK, c.reportOf(record), results.Warnings), nil
+	return dataReply(http.StatusOK, c.reportOf(record), append(ignored, results.Warnings...)), nil
 }
 
 // promoteCandidate applies a candidate's changes.

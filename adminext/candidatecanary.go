@@ -39,6 +39,10 @@ func continueAsCanary(c *call) (*reply, error) {
 	if r := c.reportOf(stored); r.State != candidate.Running && r.State != candidate.Over {
 		return nil, resource.Errorf(resource.Conflict, "the candidate has ended: %s; start a new one", r.Reason)
 	}
+	ignored := ignoredParameters(c.r.URL.Query())
+	if err := change.CheckStrict(c.r.Context(), ignored); err != nil {
+		return nil, err
+	}
 	record.Author = state.OriginOf(c.r.Context()).Author
 	results, err := c.app.Writer().TryAgain(c.r.Context(), record, stored)
 	c.warn(results.Warnings)
@@ -46,5 +50,5 @@ func continueAsCanary(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, c.reportOf(record), results.Warnings), nil
+	return dataReply(http.StatusOK, c.reportOf(record), append(ignored, results.Warnings...)), nil
 }

@@ -1,7 +1,10 @@
 package adminext
 
 import (
+	"fmt"
+	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,6 +46,23 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 	return r, readPercentage(query, "maxUndecided", &r.MaxUndecided)
 }
 
+// ignoredParameters warns about the parameters of a rehearsal or canary that have no effect. They are not errors,
+// because earlier releases accepted them.
+func ignoredParameters(query url.Values) (warnings []string) {
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		switch name {
+		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict", "consistency", "index", "dryRun":
+		case "maxErrors":
+			if query.Get("canary") == "" {
+				warnings = append(warnings, "maxErrors has no effect without canary")
+			}
+		default:
+			warnings = append(warnings, fmt.Sprintf("ignoring the unknown query parameter %q", name))
+		}
+	}
+	return warnings
+}
+
 func readCanary(query url.Values) (*candidate.Record, error) {
 	var shares []float64
 	for text := range strings.SplitSeq(query.Get("canary"), ",") {
@@ -55,7 +75,7 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 		}
 		shares = append(shares, share)
 	}
-	r := &candidate.Record{Mode: candidate.Canary, Share: shares[0], MaxErrors: defaultMaxErrors}
+	r := &candidate.Record{Mode: candidate.Canary, Share: shares[0], MaxErrors: defaultMaxErrors, DefaultMaxErrors: query.Get("maxErrors") == ""}
 	if err := readPercentage(query, "maxErrors", &r.MaxErrors); err != nil {
 		return nil, err
 	}

@@ -77,3 +77,47 @@ func TestRehearsalContinues(t *testing.T) {
 	g.module("r", `export const requestHandler = () => new Response("edited meanwhile")`)
 	g.wantText("an outdated canary", proceed("canary=100"), "the candidate has ended")
 }
+
+// A secret that a module keeps in a variable stays in its group, whichever group reads it first.
+func TestCanarySecretInVariable(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	g.put("secret", "api-key", fields{"data": "old"})
+	g.route("r", "", `import { getSecret } from "dgate/secret"; let key; export const requestHandler = () => new Response(key ??= getSecret("api-key"))`, nil)
+	for _, value := range []string{"first", "second"} {
+		id := g.try("canary=100", operation{Kind: "secret", Put: fields{"name": "api-key", "data": value}}).ID
+		for i := range 3 {
+			g.wantText("the canary", g.asClient(i, "/r"), value)
+		}
+		g.awaitReport(id, func(r *candidate.Report) bool { return t.Failed() || r.Canary.Requests == 3 })
+		g.cli("candidate", "abort")
+		g.wantText("after the abort", g.asClient(1, "/r"), "old")
+	}
+}
+
+// No parameter is silently dropped: not by a wider share, and not by an endpoint that does not support it.
+func TestCanaryParameters(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	const batch = `{"operations": [{"kind": "service", "put": {"name": "s", "urls": ["http://up.test"]}}]}`
+	for _, tt := range [][2]string{
+		{"PUT /candidate?canary=5&dryRun=true", "does not support dryRun"},
+		{"PUT /candidate?rehearse=1h&maxErrors=5&strict=true", "strict mode rejects"},
+		{"PUT /candidate?rehearse=1h&maxErrors=5", "maxErrors has no effect without canary"},
+		{"POST /candidate/canary?canary=5&max4XX=5", "unknown query parameter"},
+		{"PUT /candidate?canary=10&maxErrors=20&max4xx=5", `"maxErrors":0.2,"max4xx":0.05`},
+		{"PUT /candidate?canary=25", `"share":0.25,"maxErrors":0.2,"max4xx":0.05`},
+		{"POST /candidate/canary?canary=50&maxErrors=1", `"maxErrors":0.01,"max4xx":0.05`},
+		{"POST /candidate/promote?dryRun=true", "does not support dryRun"},
+		{"POST /candidate/promote", `"created"`},
+		{"DELETE /api/v1/service/default/s?dryRun=true", "does not support dryRun"},
+		{"GET /api/v1/service/default/s", "up.test"},
+	} {
+		method, path, _ := strings.Cut(tt[0], " ")
+		req := harness.Request{Method: method, URL: g.Admin + "/dgate" + path}
+		if method == http.MethodPut {
+			req.Body = strings.NewReader(batch)
+		}
+		g.wantText(tt[0], g.do(req).Body, tt[1])
+	}
+}

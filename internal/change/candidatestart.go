@@ -249,6 +249,7 @@ func (a *attempt) place(c *candidate.Record, others []*Candidate) (ops []state.O
 				by(other.Author), candidate.Scope(other.Namespace), other.Began.Format(time.RFC3339))
 		case !other.Over(now):
 			c.ID, c.Namespace, c.Seed, c.Began, c.Command, c.Changes = other.ID, other.Namespace, other.Seed, other.Began, other.Command, other.Changes
+			c.KeepLimits(other.Record)
 			action = candidate.Adjusted
 		}
 		if other.Namespace == c.Namespace {

@@ -77,6 +77,9 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 			query.Set(name, f.Value.String())
 		}
 	}
+	if t.canary == "" {
+		query.Del("maxErrors") // the command has already warned about it
+	}
 	return query
 }
 

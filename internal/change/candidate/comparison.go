@@ -5,7 +5,7 @@ const (
 	Enough = 20
 	// enoughFailures is how many failures a sequential test needs, and finalFailures how many the final one does.
 	enoughFailures, finalFailures = 5, 3
-	// harm is the rise of the rate that a canary in doubt must rule out.
+	// harm is the rise of the rate that a canary with an elevated rate must rule out.
 	harm = 0.1
 )
 
@@ -110,9 +110,9 @@ func (c *comparison) rejects(l limits, requests uint64) bool {
 	return c.totals(l).rejects(l.margin, alpha) || c.filter.lasting() && c.burst(l).rejects(l.margin, alpha)
 }
 
-// doubtful reports whether the canary is above its limit, and may be so by as much as [harm]. A quiet route must be a
-// standard error above it, or one of many would always be in doubt.
-func (c *comparison) doubtful(l limits) bool {
+// elevated reports whether the canary is above its limit, and may be so by as much as [harm]. A quiet route must be a
+// standard error above it, or one of many would always be elevated.
+func (c *comparison) elevated(l limits) bool {
 	const busy = 200
 	p := c.totals(l)
 	if p[canary].n < c.all[canary].n*3/4 && excess(c.all[canary], p[baseline], l.margin) > 2 { // too much was set aside

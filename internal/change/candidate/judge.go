@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// extraSteps is by how many times its duration a step is extended while the canary is in doubt.
+	// extraSteps is by how many times its duration a step is extended while the canary's rate is elevated.
 	extraSteps = 4
 	// maxWait is how long a step waits for responses, and for the end of a burst.
 	maxWait = 5 * time.Minute
@@ -208,10 +208,10 @@ func (j *Judge) hold(rec *Record, now time.Time) string {
 		return fmt.Sprintf("waiting for requests that exercise the changes: %d of %d so far", total.Requests, rec.Schedule.MinRequests)
 	}
 	extend := held < extraSteps*rec.Schedule.Step || !more && total.Requests+total.Overdue < Enough
-	if doubt := j.find(func(_ *judgedRoute, c *comparison, l limits) bool {
-		return extend && c.doubtful(l) || held < extraSteps*rec.Schedule.Step+maxWait && c.failing(l)
-	}); doubt != "" {
-		return "waiting for more requests, because " + doubt
+	if reason := j.find(func(_ *judgedRoute, c *comparison, l limits) bool {
+		return extend && c.elevated(l) || held < extraSteps*rec.Schedule.Step+maxWait && c.failing(l)
+	}); reason != "" {
+		return "waiting for more requests, because " + reason
 	}
 	return ""
 }
@@ -260,7 +260,7 @@ func (j *Judge) Describe(r *Report) {
 	if r.State != Running {
 		return
 	}
-	r.Doubt = j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.doubtful(l) || c.failing(l) })
+	r.Warning = j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.elevated(l) || c.failing(l) })
 	if r.Schedule != nil && r.Schedule.Due.Equal(j.due) {
 		r.Waiting = j.waiting
 	}

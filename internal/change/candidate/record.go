@@ -36,7 +36,9 @@ type Record struct {
 	Schedule *Schedule `json:"schedule,omitempty"`
 	// MaxErrors is how many more of its requests may fail than of the others, from 0 to 1.
 	MaxErrors float64 `json:"maxErrors,omitempty"`
-	// Max4xx is the same for responses with 4xx. Without it, they are not judged.
+	// DefaultMaxErrors is set if the request omitted MaxErrors. It is not stored.
+	DefaultMaxErrors bool `json:"-"`
+	// Max4xx is like MaxErrors for responses with 4xx. Without it, they are not judged.
 	Max4xx *float64 `json:"max4xx,omitempty"`
 	// MaxUndecided is the share of the affected requests that a conclusive rehearsal may leave undecided, from 0 to 1.
 	MaxUndecided float64 `json:"maxUndecided,omitempty"`
@@ -78,6 +80,14 @@ func (s *Schedule) After(share float64) (float64, bool) {
 		}
 	}
 	return 0, false
+}
+
+// KeepLimits copies the limits that r does not set from the running canary that it adjusts.
+func (r *Record) KeepLimits(running *Record) {
+	if r.DefaultMaxErrors {
+		r.MaxErrors = running.MaxErrors
+	}
+	r.Max4xx, r.Strict = cmp.Or(r.Max4xx, running.Max4xx), r.Strict || running.Strict
 }
 
 // widens reports whether a wider share is scheduled.

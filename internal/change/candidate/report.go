@@ -54,8 +54,8 @@ type Report struct {
 	Share     float64    `json:"share,omitempty"`
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
-	// Doubt describes a rate of a running canary that is above its limit, but not yet significantly.
-	Doubt    string   `json:"doubt,omitempty"`
+	// Warning describes a rate of a running canary that is above its limit, but not yet significantly.
+	Warning  string   `json:"warning,omitempty"`
 	Timeline Timeline `json:"timeline,omitzero"`
 	// Schedule is that of a canary that advances by itself. Waiting says why it does not, although it is due.
 	Schedule *Schedule `json:"schedule,omitempty"`

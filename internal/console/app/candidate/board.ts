@@ -56,7 +56,7 @@ export class Board {
       detail && h("p", {}, title(detail)),
     );
     update(this.actions, ...(mayWrite(r.namespace ?? "*") ? this.buttons(tone) : []));
-    update(this.progress, stages(r), r.waiting && h("p", { class: "note" }, title(r.waiting.replace(`, because ${r.doubt}`, ""))));
+    update(this.progress, stages(r), r.waiting && h("p", { class: "note" }, title(r.waiting.replace(`, because ${r.warning}`, ""))));
     update(this.results, ...results(r));
     this.charts.draw(r);
     if (!this.diffRequested) void this.loadDiff();

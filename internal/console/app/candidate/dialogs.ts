@@ -68,6 +68,7 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
   const query = () => {
     const given = new URLSearchParams(inputs.map((i) => [i.name, i.value.trim().replace(/\s+%/g, "%")]).filter(([, value]) => value));
     if (!given.has("step")) given.delete("minRequests");
+    if (running?.max4xx !== undefined && !given.has("max4xx")) given.set("max4xx", "100"); // an omitted limit is kept
     return given.toString();
   };
   const verdict = from && verdictOf(from),

@@ -48,7 +48,7 @@ export interface Report extends Groups {
   max4xx?: number;
   schedule?: { shares: number[]; step: number; due: string; minRequests: number };
   waiting?: string;
-  doubt?: string;
+  warning?: string;
   rejected?: { live: number; canary: number };
   routes?: (Groups & { namespace: string; name: string })[];
   timeline?: { step: number; points: Point[] };
@@ -157,7 +157,7 @@ function canaryVerdict(r: Report): Verdict {
   const text = compare("failures", "failed"),
     routes = r.routes ?? [];
   const failing = [all, ...routes].some((g) => exceeds(r, g, "failures")),
-    detail = r.doubt && `${r.doubt}. That is not enough evidence for an abort yet`;
+    detail = r.warning && `${r.warning}. That is not enough evidence for an abort yet`;
   const severe = failing && [all, ...routes].some((g) => rate(g.canary, "failures") > rate(g.live, "failures") + 0.05);
   if (!severe && [all, ...routes].some((g) => exceeds(r, g, "rejected")))
     return {
@@ -166,7 +166,7 @@ function canaryVerdict(r: Report): Verdict {
       text: compare("rejected", "got a 4xx status"),
       detail: detail ?? (r.max4xx === undefined ? "This canary has no limit for 4xx responses" : undefined),
     };
-  if (failing || r.doubt) return { tone: severe ? "bad" : "warn", label: "More server errors", text, detail };
+  if (failing || r.warning) return { tone: severe ? "bad" : "warn", label: "More server errors", text, detail };
   if (rate(canary, "failures") > 0.5) return { tone: "warn", label: "Most requests fail", text };
   if (r.missing.length) return { tone: "warn", label: "Incomplete", text, detail: "Some nodes have not reported" };
   if (canary.requests < (r.schedule?.minRequests ?? 20)) return { tone: "muted", label: "Too few requests", text };
