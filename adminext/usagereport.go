@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -46,7 +48,7 @@ func checkUsageParams(query url.Values) error {
 	return nil
 }
 
-// usageReport streams the usage of all consumers of a namespace.
+// usageReport streams the usage of all consumers of a namespace, and then that of the deleted ones.
 func usageReport(c *call) (*reply, error) {
 	query := c.r.URL.Query()
 	if err := checkUsageParams(query); err != nil {
@@ -60,6 +62,10 @@ func usageReport(c *call) (*reply, error) {
 		return nil, err
 	}
 	page, err := c.consumersAfter(namespace, "")
+	if err != nil {
+		return nil, err
+	}
+	deleted, err := c.deletedConsumers(namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -82,6 +88,7 @@ func usageReport(c *call) (*reply, error) {
 	write, end := encoder(out)
 	for len(page) > 0 {
 		for i := range page {
+			delete(deleted, page[i].Name) // it was restored
 			for _, row := range usageOf(&page[i]) {
 				write(&row)
 			}
@@ -90,9 +97,40 @@ func usageReport(c *call) (*reply, error) {
 			panic(http.ErrAbortHandler) // a partial report must not look complete
 		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(deleted)) {
+		for _, row := range usageOf(&resource.Consumer{Name: name, Plan: deleted[name]}) {
+			if row.Used > 0 {
+				write(&row)
+			}
+		}
+	}
 	end()
 	_ = out.Flush() // an error means that the client has disconnected
 	return &reply{sent: true}, nil
+}
+
+// deletedConsumers returns the last plan of each consumer whose deletion is in the history.
+func (c *call) deletedConsumers(namespace string) (map[string]string, error) {
+	plans := map[string]string{}
+	return plans, c.db.View(func(r *state.Reader) error {
+		for t, err := range r.History(0) {
+			if err != nil {
+				return err
+			}
+			for _, change := range t.Changes {
+				key := change.Key
+				if _, known := plans[key.Name]; known || key.Kind != "consumer" || key.Namespace != namespace || change.After.Exists() {
+					continue
+				}
+				record, _, err := r.Content(key, change.Before)
+				if err != nil {
+					return err
+				}
+				plans[key.Name] = gjson.GetBytes(record.Data, "plan").Str
+			}
+		}
+		return nil
+	})
 }
 
 // consumersAfter returns the next page of consumers after name, with only their names and plans. Reading in pages keeps
