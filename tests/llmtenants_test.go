@@ -95,7 +95,7 @@ func TestLLMCredentials(t *testing.T) {
 		}
 	}
 	for _, model := range []string{"paid", "free"} {
-		check(model, "?key=key-of-a-page&api-version=1", "Cookie", "Api-Key", "Cf-Access-Jwt-Assertion", "X-Forwarded-Access-Token")
+		check(model, "?key=key-of-a-page&api-version=1", "Cookie", "Api-Key", "Cf-Access-Jwt-Assertion", "X-Forwarded-Access-Token", "OpenAI-Organization", "OpenAI-Project")
 	}
 	g.service("main", nil, provider.URL)
 	check("paid", "?api-version=1", "Cookie")

@@ -16,7 +16,7 @@ const (
 	Other     Kind = iota // unknown; it may read or change what the provider stores
 	Generates             // uses input and output tokens
 	Embeds                // uses only input tokens
-	Counts                // counts tokens without using any
+	Counts                // uses no tokens unless it reports some, such as counting them
 	Models                // lists the models, or describes one
 	Stored                // lists, reads, changes or deletes stored completions or responses
 )
@@ -25,8 +25,8 @@ const (
 var posts = map[string]Kind{
 	"completions": Generates, "responses": Generates, "compact": Generates, "messages": Generates, "chat": Generates,
 	"generate": Generates, "interactions": Generates, "generations": Generates, "speech": Generates,
-	"embeddings": Embeds, "embed": Embeds, "rerank": Embeds, "moderations": Embeds,
-	"count_tokens": Counts, "input_tokens": Counts, "tokenize": Counts,
+	"embeddings": Embeds, "embed": Embeds, "rerank": Embeds,
+	"count_tokens": Counts, "input_tokens": Counts, "tokenize": Counts, "detokenize": Counts, "moderations": Counts, "show": Counts,
 }
 
 // Segments splits a decoded path as the most lenient server would: in lower case, and without path parameters.

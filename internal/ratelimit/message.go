@@ -58,7 +58,7 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 	if kind(message[0]) == legacy {
 		return message
 	}
-	message = append(message, byte(c.pool))
+	message = append(message, byte(min(c.pool, Short))) // older nodes know no later pool
 	message = binary.AppendUvarint(message, uint64(c.expires))
 	message = binary.AppendUvarint(message, uint64(c.reset))
 	return binary.AppendVarint(message, c.unsent)
@@ -117,7 +117,7 @@ func readTold(m *reader, k kind) (t told) {
 		t.pool = Users // it may be a paid quota
 		return t
 	}
-	t.pool, t.expires, t.reset = Pool(m.number(uint64(pools-1))), int64(m.number(maxTime)), int64(m.number(maxTime))
+	t.pool, t.expires, t.reset = Pool(m.number(uint64(Short))), int64(m.number(maxTime)), int64(m.number(maxTime))
 	zigzag := m.number(maxTime)
 	t.unsent = int64(zigzag>>1) ^ -int64(zigzag&1)
 	return t

@@ -14,16 +14,19 @@ const (
 	Users                 // by an authenticated user, or one for all clients
 	Addresses             // by IP address
 	Short
+	owners // not limits, but the records of [Limiter.AddOwner]
 	pools
 )
 
 const shards = 256
 
 // String returns the pool's label in metrics.
-func (p Pool) String() string { return [pools]string{"key", "user", "address", "short"}[p] }
+func (p Pool) String() string { return [pools]string{"key", "user", "address", "short", "owner"}[p] }
 
 // capacity is how many counters of the pool one shard holds.
-func (p Pool) capacity() int { return [pools]int{1 << 20, 1 << 23, 1 << 18, 1 << 18}[p] / shards }
+func (p Pool) capacity() int {
+	return [pools]int{1 << 20, 1 << 23, 1 << 18, 1 << 18, 1 << 18}[p] / shards
+}
 
 // PoolStats describes a pool.
 type PoolStats struct {
@@ -33,7 +36,7 @@ type PoolStats struct {
 	Evictions uint64
 }
 
-// Stats describes all pools.
+// Stats describes the pools of limits.
 func (l *Limiter) Stats() []PoolStats {
 	all := make([]PoolStats, pools)
 	for i := range l.shards {
@@ -44,7 +47,7 @@ func (l *Limiter) Stats() []PoolStats {
 		}
 		s.mu.Unlock()
 	}
-	return all
+	return all[:owners]
 }
 
 // shard has some of the keys. Its methods require mu.
@@ -96,6 +99,8 @@ func (l *list) unlink(c *counter) {
 func (s *shard) counter(key Key, length, expires int64, pool Pool, now int64) *counter {
 	if length*parts < int64(MinQuota) {
 		pool = Short
+	} else if length*parts == int64(ownerWindow) {
+		pool = owners
 	}
 	c := s.counters[key]
 	if c != nil && (c.length != length || (c.expires == 0) != (expires == 0)) {

@@ -106,3 +106,30 @@ func TestPreviousPeriod(t *testing.T) {
 		})
 	}
 }
+
+// TestOwners: owners reach other nodes and the file, take no room from quotas, and expire.
+func TestOwners(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, other, restarted, path := New(), New(), New(), filepath.Join(t.TempDir(), "counts")
+		l.AddOwner("a", "id", "ada")
+		time.Sleep(ownerWindow - time.Hour) // virtual time
+		if err := l.everything(func(message []byte) error { return other.Hear("l", message) }); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.save(path); err != nil {
+			t.Fatal(err)
+		}
+		restarted.Keep(path, zap.NewNop)
+		for i, node := range []*Limiter{l, other, restarted} {
+			if !node.OwnedByOther("a", "id", "bob") || node.OwnedByOther("a", "id", "ada") || node.OwnedByOther("b", "id", "bob") {
+				t.Errorf("node %d has the wrong owner", i)
+			}
+			if !slices.Equal(node.Stats(), New().Stats()) {
+				t.Errorf("node %d has the counters %v", i, node.Stats())
+			}
+		}
+		if time.Sleep(ownerWindow); l.OwnedByOther("a", "id", "bob") {
+			t.Error("the owner has not expired")
+		}
+	})
+}

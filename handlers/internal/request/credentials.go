@@ -16,9 +16,9 @@ import (
 type Credentials struct{ Headers, Params []string }
 
 // credentialEndings are those of headers and query parameters such as X-Goog-Api-Key, Cf-Access-Jwt-Assertion and
-// access_token. otherEndings are the exceptions.
+// access_token, and of those that select a key's account. otherEndings are the exceptions.
 var (
-	credentialEndings = []string{"authorization", "auth", "key", "token", "jwt", "assertion", "oidc-data", "secret", "password"}
+	credentialEndings = []string{"authorization", "auth", "key", "token", "jwt", "assertion", "oidc-data", "secret", "password", "openai-organization", "openai-project"}
 	otherEndings      = []string{"idempotency-key", "cache-key", "pagetoken", "page_token"}
 )
 

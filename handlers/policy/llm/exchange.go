@@ -99,8 +99,13 @@ func (x *exchange) try(out *http.Request, next caddyhttp.Handler, entry Entry, l
 	return policy.TryService(x.client, out, next, attempt)
 }
 
-// reserve runs after the last step, when all budgets are known.
+// reserve runs after the last step, when the user and all budgets are known.
 func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
+	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
+		if err := x.checkReferences(gjson.ParseBytes(*body), ownerOf(r), 0); err != nil {
+			return err
+		}
+	}
 	x.unreserve()
 	if x.release, err = x.state.Reserve(r.Context(), x.call.reservation); err != nil {
 		return err
@@ -132,10 +137,15 @@ func (x *exchange) observe(_ gateway.Copier, r *http.Request) (done func()) {
 	return func() {}
 }
 
-// report reports the tokens of a request if the provider may charge for them.
+// report records the owner of a response, and reports its tokens if the provider may charge for them.
 func (x *exchange) report(r *http.Request) {
 	provider := x.provider.end() // nil if none has responded
 	x.client.end()
+	if user := ownerOf(r); provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
+		for _, id := range provider.counts.ids {
+			x.env.Limiter.AddOwner(x.state.Namespace, id, user)
+		}
+	}
 	all := cmp.Or(provider, x.client).counts.usage(x.call)
 	switch {
 	case all == nil, provider != nil && provider.reader == nil, all[0].Estimated && x.call.kind == llmapi.Counts:

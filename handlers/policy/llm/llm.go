@@ -105,8 +105,10 @@ func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	return next.ServeHTTP(w, r)
 }
 
+func (l *LLM) allowsStored() bool { return l.AllowStored != nil && *l.AllowStored }
+
 func (l *LLM) checkStored(kind llmapi.Kind) error {
-	if kind != llmapi.Stored || l.AllowStored != nil && *l.AllowStored {
+	if kind != llmapi.Stored || l.allowsStored() {
 		return nil
 	}
 	return policy.Reject(http.StatusForbidden, "Stored completions, responses and models are shared by all clients of this gateway. Access to them needs its option allow_stored.")
@@ -115,14 +117,23 @@ func (l *LLM) checkStored(kind llmapi.Kind) error {
 // kindOf classifies a request by its path, and by the paths that its route and service turn that into.
 func kindOf(r *http.Request) llmapi.Kind {
 	kind := llmapi.KindOf(r.Method, r.URL.Path)
-	chain := request.StateOf(r).Chain
-	if chain == nil || chain.Match.Route == nil || chain.Match.Route.Service == nil {
-		return kind
-	}
-	for _, target := range chain.Match.UpstreamRequest().URLs(r.URL) {
-		if u, err := url.Parse(target); err == nil && kind != llmapi.Stored {
-			kind = cmp.Or(llmapi.KindOf(r.Method, u.Path), kind)
+	for _, path := range upstreamPaths(r) {
+		if kind != llmapi.Stored {
+			kind = cmp.Or(llmapi.KindOf(r.Method, path), kind)
 		}
 	}
 	return kind
+}
+
+func upstreamPaths(r *http.Request) (paths []string) {
+	chain := request.StateOf(r).Chain
+	if chain == nil || chain.Match.Route == nil || chain.Match.Route.Service == nil {
+		return nil
+	}
+	for _, target := range chain.Match.UpstreamRequest().URLs(r.URL) {
+		if u, err := url.Parse(target); err == nil {
+			paths = append(paths, u.Path)
+		}
+	}
+	return paths
 }

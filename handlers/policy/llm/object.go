@@ -71,7 +71,11 @@ func (o *objectReader) keep(p []byte) {
 }
 
 func (o *objectReader) endMember(p []byte) {
-	if o.keep(p); o.wanted() && len(o.kept) < maxMember {
+	if o.keep(p); bytes.HasPrefix(o.member, []byte(`"output"`)) { // it may be truncated, and would displace usage
+		for _, item := range gjson.Get("{"+string(o.member), "output").Array() {
+			o.counts.addIDs(item, "id", "container_id")
+		}
+	} else if o.wanted() && len(o.kept) < maxMember {
 		o.kept = append(append(o.kept, o.member...), ',')
 	}
 	o.member = o.member[:0]

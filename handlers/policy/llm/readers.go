@@ -17,8 +17,11 @@ var readers = []struct {
 	{[]string{"usage.total_tokens"}, readTotal},
 }
 
-// reportMembers are the members of a response that say what it has cost.
-var reportMembers = []string{`"usage"`, `"error"`, `"x_groq"`, `"meta"`, `"usageMetadata"`, `"prompt_eval_count"`, `"eval_count"`}
+// reportMembers are the members of a response that say what it has cost, and what the provider has stored.
+var reportMembers = []string{
+	`"usage"`, `"error"`, `"x_groq"`, `"meta"`, `"usageMetadata"`, `"prompt_eval_count"`, `"eval_count"`,
+	`"id"`, `"object"`, `"conversation"`, `"container"`, `"output"`,
+}
 
 // first returns the first of some members that is not null.
 func first(object gjson.Result, paths ...string) (value gjson.Result) {

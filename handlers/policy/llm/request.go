@@ -68,6 +68,9 @@ func isAnthropic(r *http.Request) bool {
 	return r.Header["Anthropic-Version"] != nil
 }
 
+// isCohere reports whether a path is that of Cohere's chat, which rejects unknown members.
+func isCohere(path string) bool { return strings.HasSuffix(path, "/v2/chat") }
+
 // readCall reads and validates a request. It returns nil for one that cannot use tokens.
 func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	body, err := readBody(r, limit)
@@ -109,7 +112,7 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	case kind == llmapi.Other && slices.Contains(llmapi.Segments(r.URL.Path), "models"): // Gemini
 		c.choosesModel = "the model from the path"
 	}
-	if c.stream && (endpoint(r) == "completions" || messages.Exists() && !isAnthropic(r)) {
+	if c.stream && (endpoint(r) == "completions" || messages.Exists() && !isAnthropic(r) && !slices.ContainsFunc(upstreamPaths(r), isCohere)) {
 		if c.lacksUsage, err = lacksUsage(options); err != nil {
 			return nil, err
 		}

@@ -1,0 +1,32 @@
+package ratelimit
+
+import "time"
+
+// The owner of an ID is stored as two counters, which are shared and saved like any other: one says that the ID has an
+// owner, and the other has the owner in its key.
+
+// ownerWindow is how long an owner is kept. Its odd length selects the pool, for which messages have no number.
+const ownerWindow = 30*24*time.Hour + parts*time.Nanosecond
+
+func ownerKeys(namespace, id, user string) (owned, byUser Key) {
+	owned, byUser = NewKey("owned", namespace, id), NewKey("owner", namespace, id, user)
+	byUser[0] = owned[0] // in one shard, they are evicted together
+	return owned, byUser
+}
+
+// AddOwner records that an ID belongs to a user.
+func (l *Limiter) AddOwner(namespace, id, user string) {
+	owned, byUser := ownerKeys(namespace, id, user)
+	for _, key := range []Key{byUser, owned} { // in this order, the user is never locked out in between
+		l.Decide(&Claim{Key: key, Rule: NewRule(MaxLimit, 0, ownerWindow), Mode: Charge, Cost: 1})
+	}
+}
+
+// OwnedByOther reports whether an ID is known to have owners, and user is not among them.
+func (l *Limiter) OwnedByOther(namespace, id, user string) bool {
+	var all, own tally
+	owned, byUser := ownerKeys(namespace, id, user)
+	l.addCounts(&all, owned, l.now())
+	l.addCounts(&own, byUser, l.now())
+	return all.sum > 0 && own.sum == 0
+}

@@ -1,0 +1,112 @@
+package tests
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/tests/llmtest"
+)
+
+// startScriptedLLM returns a function that posts some members for ada or bob. The provider responds with reply, or else
+// with the request body.
+func startScriptedLLM(t *testing.T) (_ *llmGateway, post func(consumer, path, members, reply string) string) {
+	g := startLLM(t)
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if reply := gjson.GetBytes(body, "reply").Str; reply != "" {
+			body = []byte(reply)
+		}
+		if w.Header().Set("Content-Type", "application/json"); body[0] != '{' {
+			w.Header().Set("Content-Type", "text/event-stream")
+		}
+		w.(http.Flusher).Flush() // without a length, the response ends only after the gateway has charged it
+		_, _ = w.Write(body)
+	}))
+	t.Cleanup(provider.Close)
+	g.service("main", fields{"credential": fields{"secret": "main"}}, provider.URL)
+	g.put("consumer", "bob", fields{"plan": "gold"})
+	g.put("key", "bob", fields{"consumer": "bob", "value": "key-of-bob-for-these-tests"})
+	g.put("route", "llm", llmRoute(budget(1e6), with("llm", fields{})))
+	return g, func(consumer, path, members, reply string) string {
+		r := g.call(path, "", false, "")
+		r.Header.Set("X-Api-Key", "key-of-"+consumer+"-for-these-tests")
+		r.Body = strings.NewReader(fmt.Sprintf(`{"model":"m",%s,"reply":%q}`, members, reply))
+		return g.do(r).String()
+	}
+}
+
+// TestLLMReferences: only the consumer that got an ID can refer to it.
+func TestLLMReferences(t *testing.T) {
+	t.Parallel()
+	g, post := startScriptedLLM(t)
+	const path = "/v1/responses"
+	route := llmRoute()
+	route["use"] = []fields{with("llm", fields{}), with("key-auth", fields{})}
+	g.put("route", "llm", route)
+	for i, c := range []struct{ reply, reference string }{
+		{`{"id":"ID","object":"response"}`, `"previous_response_id":"ID"`},
+		{`data: {"response":{"id":"ID","object":"response"}}`, `"previous_response_id":null,"previous_response_id":"ID"`},
+		{`data: {"interaction":{"id":"ID","object":"interaction"}}`, `"previous_interaction_id":"ID"`},
+		{`{"object":"response","conversation":{"id":"ID"}}`, `"conversation":{"id":"ID"}`},
+		{`{"output":[{"id":"ID","text":"` + strings.Repeat("long ", 20000) + `"}]}`, `"input":[{"type":"item_reference","id":"ID"}]`},
+		{`data: {"item":{"container_id":"ID"}}`, `"tools":[{"environment":{"container_id":"ID"}}]`},
+		{`{"container":{"id":"ID"}}`, `"container":"ID"`},
+		{`data: {"delta":{"container":{"id":"ID"}},"usage":{"output_tokens":1}}`, `"container":{"id":"ID"}`},
+	} {
+		fill := strings.NewReplacer("ID", fmt.Sprint("id", i)).Replace
+		reference := fill(c.reference)
+		g.wantText("without an owner, "+reference, post("ada", path, reference, "{}"), " 200 ")
+		post("bob", path, `"input":"hello"`, fill(c.reply))
+		g.wantText("ada, "+reference, post("ada", path, reference, "{}"), " 403 ", "another client")
+		g.wantText("bob, "+reference, post("bob", path, reference, "{}"), " 200 ")
+	}
+	g.put("route", "llm", llmRoute(with("llm", fields{"allow_stored": true})))
+	g.wantText("with allow_stored", post("ada", path, `"previous_response_id":"id0"`, "{}"), " 200 ")
+}
+
+// TestLLMEndpoints: free endpoints cost only what they report, and Cohere's chat gets no stream_options.
+func TestLLMEndpoints(t *testing.T) {
+	t.Parallel()
+	g, post := startScriptedLLM(t)
+	for _, path := range []string{"/v1/moderations", "/v1/api/show", "/v1/detokenize"} {
+		g.wantText(path, post("ada", path, `"input":"hello"`, ""), " 200 ")
+	}
+	post("ada", "/v1/moderations", `"input":"hello"`, `{"usage":{"prompt_tokens":7}}`)
+	g.awaitUsage("ada", map[string]llmtest.Tokens{"m": {Input: 7}})
+
+	g.put("route", "short", fields{"paths": []string{"/v2/chat"}, "rewrite": chatPath, "service": "main", "use": []fields{with("llm", fields{})}})
+	for path, want := range map[string]bool{"/v1/v2/chat": false, "/v2/chat": true} {
+		if got := post("ada", path, `"stream":true,"messages":[]`, ""); strings.Contains(got, "include_usage") != want {
+			t.Errorf("%s: %s", path, got)
+		}
+	}
+}
+
+// TestUsageOfDeletedConsumer: the report has a consumer's usage exactly once, however often it is deleted and restored.
+func TestUsageOfDeletedConsumer(t *testing.T) {
+	t.Parallel()
+	g, post := startScriptedLLM(t)
+	post("bob", chatPath, `"messages":[]`, `{"usage":{"prompt_tokens":7}}`)
+	g.awaitUsage("bob", map[string]llmtest.Tokens{"m": {Input: 7}})
+	want := g.cli("usage", "-o", "csv")
+	g.cli("key", "delete", "bob")
+	g.put("consumer", "idle", fields{})
+	g.cli("consumer", "delete", "idle")
+	for step := range 3 {
+		if step == 1 {
+			g.put("consumer", "bob", fields{"plan": "gold"})
+		} else {
+			g.cli("consumer", "delete", "bob")
+			g.wantText("the consumer", g.cli("consumer", "get", "bob"), "not found")
+		}
+		if got := g.cli("usage", "-o", "csv"); got != want {
+			t.Errorf("step %d: the report is\n%s\nwant\n%s", step, got, want)
+		}
+	}
+}
