@@ -56,6 +56,8 @@ func TestLLMReferences(t *testing.T) {
 		{`{"object":"response","conversation":{"id":"ID"}}`, `"conversation":{"id":"ID"}`},
 		{`{"output":[{"id":"ID","text":"` + strings.Repeat("long ", 20000) + `"}]}`, `"input":[{"type":"item_reference","id":"ID"}]`},
 		{`data: {"item":{"container_id":"ID"}}`, `"tools":[{"environment":{"container_id":"ID"}}]`},
+		{`{"output":[{"result":"` + strings.Repeat("A", 1e5) + `"},{"id":"ID"}]}`, `"input":[{"id":"ID"}]`},
+		{`{"id":"ID","object":"response.compaction"}`, `"previous_response_id":"ID"`},
 		{`{"container":{"id":"ID"}}`, `"container":"ID"`},
 		{`data: {"delta":{"container":{"id":"ID"}},"usage":{"output_tokens":1}}`, `"container":{"id":"ID"}`},
 	} {

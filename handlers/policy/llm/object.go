@@ -46,6 +46,12 @@ func (o *objectReader) Write(p []byte) (int, error) {
 		case c == ',' && o.depth == 1:
 			o.endMember(p[start:i])
 			start = i + 1
+		case c == ',' && o.depth == 2: // each item of output is read separately, because an image can precede it
+			o.keep(p[start:i])
+			if start = i; bytes.HasPrefix(o.member, []byte(`"output"`)) {
+				o.endMember(nil)
+				o.member, start = append(o.member, `"output":[`...), i+1
+			}
 		}
 	}
 	o.keep(p[start:])

@@ -19,7 +19,7 @@ func (c *counts) readIDs(doc gjson.Result) {
 	if inner := first(doc, "response", "interaction", "message", "delta"); inner.IsObject() {
 		doc = inner
 	}
-	if kind := doc.Get("object").Str; kind == "response" || kind == "interaction" {
+	if kind := doc.Get("object").Str; kind == "response" || kind == "response.compaction" || kind == "interaction" {
 		c.addIDs(doc, "id", "conversation.id")
 	}
 	c.addIDs(doc, "container.id", "item.id", "item.container_id", "output.#.id", "output.#.container_id")
