@@ -1,7 +1,6 @@
 package caddymodule
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -59,7 +58,8 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	if err := a.node.CheckServing(ctx); err != nil {
 		return err
 	}
-	if status := a.node.Store.Status(); status.Removed || status.Superseded {
+	// A node with a wrong cluster secret cannot compare its self-check, because its peers reject it.
+	if s := a.node.Store.Status(); s.Removed || s.Superseded || s.Apart != "" && !s.Edge && a.node.Keys.Locked() != "" {
 		return a.Ready(ctx)
 	}
 	if err := a.node.CheckCompiled(ctx); err != nil {
@@ -76,10 +76,10 @@ func (a *App) Started(ctx context.Context) error {
 	if !a.stores && !a.node.Open() {
 		return nil
 	}
-	if err := a.node.CheckServing(ctx); err != nil {
+	if err := a.ReadyForTraffic(ctx); err != nil {
 		return err
 	}
-	if err := cmp.Or(a.node.Rejoined(), a.node.CheckCompiled(ctx)); err != nil {
+	if err := a.node.Rejoined(); err != nil {
 		return err
 	}
 	// Fail if a peer has fewer self-check faults than this node (c.Own). A follower with faults also fails if no peer

@@ -171,3 +171,33 @@ func TestRestoreWaitsForRoutes(t *testing.T) {
 	empty.cli("restore", backup, "--yes")
 	empty.expectStatus(empty.Site+"/r999", http.StatusOK)
 }
+
+// Nodes get new keys one at a time. After each step, every node that takes traffic can read the secrets.
+func TestKeysChangeNodeByNode(t *testing.T) {
+	t.Parallel()
+	first := startGateway(t, probedCaddyfile("", probedCluster("")))
+	first.put("secret", "s", fields{"data": "a value"})
+	first.route("s", "", `import { getSecret } from "dgate/secret";
+		export const requestHandler = async (ctx) => ctx.response().send(await getSecret("s"))`, fields{"paths": []string{"/s"}})
+	blocks := []string{probedCluster(""), probedCluster("join " + first.Raft)}
+	second := startGateway(t, probedCaddyfile("", blocks[1]))
+	second.awaitStatus(second.Site+"/dgate/readyz/startup", http.StatusOK)
+	nodes, older, newer := []*gateway{first, second}, strings.Repeat("a1", 32), strings.Repeat("b2", 32)
+	for _, keys := range []string{older, newer + " " + older} {
+		for i, g := range nodes {
+			if err := errors.Join(g.Write(probedCaddyfile("", "encryption_key "+keys+"\n"+blocks[i])), g.Reload()); err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range nodes {
+				n.awaitStatus(n.Admin+"/dgate/api/v1/secret?consistency=strong", http.StatusOK)
+				n.expectStatus(n.Site+"/s", http.StatusOK)
+			}
+		}
+	}
+	second.restartWith(probedCaddyfile("", "encryption_key "+newer+"\n"+blocks[1]))
+	second.awaitStatus(second.Site+"/s", http.StatusOK)
+
+	second.restartWith(strings.Replace(probedCaddyfile("", blocks[1]), "one cluster", "another", 1))
+	second.awaitBody("readyz/traffic", http.StatusServiceUnavailable, "secret")
+	first.expectStatus(first.Site+"/dgate/readyz/traffic", http.StatusOK)
+}

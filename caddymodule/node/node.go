@@ -117,9 +117,12 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 			candidateSubject: n.peerCounts.receive,
 			tailSubject:      func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
 		},
-		Asked: map[string]func(context.Context, []byte) (any, error){healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck},
+		Asked: map[string]func(context.Context, []byte) (any, error){
+			healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck, rewrapSubject: n.serveRewrap,
+		},
 	})
 	n.Keys = keyring.New(n.measured(), n.kekSource())
+	n.Keys.Approve = n.approveRewrap
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbidden.list()})
 	n.Data = moduledata.New(n.openedComplete, n.Keys)
 	n.Fetch.Services = n.service
@@ -264,9 +267,12 @@ func (n *Node) Unlock(ctx context.Context) {
 func (n *Node) unlocked(renewed int, err error) {
 	logger := n.logger()
 	n.Certs.Retry()
-	if err != nil {
+	switch {
+	case errors.Is(err, keyring.ErrPostponed):
+		logger.Warn("the key rotation is waiting for other nodes; keep the previous key", zap.Error(err))
+	case err != nil:
 		logger.Error("failed to decrypt secrets, or to re-encrypt their data keys with the first encryption_key", zap.Error(err))
-	} else if renewed > 0 {
+	case renewed > 0:
 		logger.Info("secrets are encrypted with the first encryption_key now; older ones are not needed any more")
 	}
 }

@@ -13,6 +13,7 @@ const (
 	healthSubject    = "health"
 	statsSubject     = "stats"
 	selfCheckSubject = "self-check"
+	rewrapSubject    = "rewrap"
 )
 
 // others exchanges messages on one subject with the other nodes of the cluster.

@@ -41,8 +41,7 @@ type dataKey struct {
 
 // newDataKey encrypts a key for the store.
 func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
-	salt := kek.newSalt()
-	w, err := kek.wrapper(salt)
+	w, err := kek.wrapper(kek.salt)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +51,7 @@ func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 	}
 	nonce := randomBytes(w.NonceSize())
 	return &dataKey{aead, key, wrapped{
-		Version: wrappedVersion, KEK: w.fingerprint[:], Salt: salt,
+		Version: wrappedVersion, KEK: w.fingerprint[:], Salt: kek.salt,
 		Nonce: nonce, Key: w.Seal(nil, nonce, key, bind("dgate/datakey/v1", cluster, name)),
 	}}, nil
 }

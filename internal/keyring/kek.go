@@ -36,6 +36,7 @@ const (
 type KEK struct {
 	key        []byte // of 32 bytes; nil for a passphrase
 	passphrase []byte
+	salt       []byte // for wrapping with a passphrase; fixed, so that a retry derives no new key
 	// others are what the same key was taken for with quotes, a comma or a byte-order mark around
 	// it, or without them. They only decrypt.
 	others []*KEK
@@ -91,7 +92,7 @@ func parse(text string) (*KEK, error) {
 	if len(text) < minPassphrase {
 		return nil, fmt.Errorf("must be 32 bytes as hex or base64, or a passphrase of at least %d characters", minPassphrase)
 	}
-	return &KEK{passphrase: []byte(text)}, nil
+	return &KEK{passphrase: []byte(text), salt: randomBytes(saltSize)}, nil
 }
 
 // almostKey says what is wrong with text that was probably meant to be a key and is none.
@@ -129,14 +130,6 @@ func parseKey(text string) []byte {
 		}
 	}
 	return nil
-}
-
-// newSalt is a salt for wrapping a data key: nil if the KEK needs none.
-func (k *KEK) newSalt() []byte {
-	if k.key != nil {
-		return nil
-	}
-	return randomBytes(saltSize)
 }
 
 // wrapper derives what wraps data keys with a salt; nil if the KEK is not one that goes with such

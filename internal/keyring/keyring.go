@@ -25,6 +25,9 @@ type Store interface {
 
 // Keyring encrypts and decrypts values. Its methods may be called from several goroutines.
 type Keyring struct {
+	// Approve, if set before first use, is called before a data key gets another KEK. An error postpones that.
+	Approve func(context.Context, Rewrap) error
+
 	store  Store
 	source Source
 
@@ -213,16 +216,19 @@ func (k *Keyring) make(ctx context.Context, db *state.DB, name string) error {
 	if err != nil {
 		return err
 	}
-	return k.put(ctx, db, name, randomBytes(keySize), keks[0], state.Condition{Mode: state.Absent})
+	return k.put(ctx, db, name, randomBytes(keySize), nil, keks[0], state.Condition{Mode: state.Absent})
 }
 
-// put encrypts a data key with kek and stores it.
-func (k *Keyring) put(ctx context.Context, db *state.DB, name string, key []byte, kek *KEK, cond state.Condition) error {
+// put encrypts a data key with kek and stores it. before is its current stored form, or nil for a new key.
+func (k *Keyring) put(ctx context.Context, db *state.DB, name string, key, before []byte, kek *KEK, cond state.Condition) error {
 	dk, err := newDataKey(key, kek, db.SealID(), name)
 	if err != nil {
 		return err
 	}
 	data, err := json.Marshal(dk.stored)
+	if err == nil && before != nil && k.Approve != nil {
+		err = k.Approve(ctx, Rewrap{name, before, data})
+	}
 	if err != nil {
 		return err
 	}
@@ -292,7 +298,7 @@ func (k *Keyring) unlock(ctx context.Context, db *state.DB, rec state.Record, ou
 	if !outdated(dk, keks) {
 		return false, nil
 	}
-	err = k.put(ctx, db, rec.Key.Name, dk.key, keks[0], state.Condition{Mode: state.AtVersion, Version: rec.Version})
+	err = k.put(ctx, db, rec.Key.Name, dk.key, rec.Data, keks[0], state.Condition{Mode: state.AtVersion, Version: rec.Version})
 	if err != nil && resource.CodeOf(err) == resource.PreconditionFailed { // another node was first
 		return false, nil
 	}

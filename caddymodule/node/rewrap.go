@@ -1,0 +1,49 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/keyring"
+)
+
+// rewrapTimeout bounds the wait for peers, which may have to derive keys from passphrases.
+const rewrapTimeout = 5 * time.Second
+
+// approveRewrap returns an error if r would make secrets unreadable on a peer. Peers that do not respond are ignored,
+// so that a lost node cannot block a rotation.
+func (n *Node) approveRewrap(ctx context.Context, r keyring.Rewrap) error {
+	peers := n.Store.Others()
+	if len(peers) == 0 {
+		return nil
+	}
+	if err := n.Store.Barrier(ctx); err != nil { // a node that has just started may not reach its peers yet
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, rewrapTimeout)
+	defer cancel()
+	errs := make([]error, len(peers))
+	var wg sync.WaitGroup
+	for i, id := range peers {
+		wg.Go(func() {
+			var locked bool
+			if n.Store.Ask(ctx, id, rewrapSubject, r, &locked) == nil && locked {
+				errs[i] = fmt.Errorf("%w: %s lacks it", keyring.ErrPostponed, n.Store.NameOf(id))
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+func (n *Node) serveRewrap(_ context.Context, message []byte) (any, error) {
+	var r keyring.Rewrap
+	if err := json.Unmarshal(message, &r); err != nil {
+		return nil, fmt.Errorf("rewrap query: %w", err)
+	}
+	return n.Keys.LockedOutBy(r)
+}

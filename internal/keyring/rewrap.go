@@ -1,0 +1,28 @@
+package keyring
+
+import "errors"
+
+// ErrPostponed means that a data key keeps its KEK for now, because another node lacks the new one.
+var ErrPostponed = errors.New("secrets stay encrypted with the previous key until all nodes have the new one")
+
+// Rewrap is a planned change of the KEK of a data key. Before and After are its stored, encrypted forms.
+type Rewrap struct {
+	Name   string `json:"name"`
+	Before []byte `json:"before"`
+	After  []byte `json:"after"`
+}
+
+// LockedOutBy reports whether this node can decrypt the data key now, but could not after r.
+func (k *Keyring) LockedOutBy(r Rewrap) (bool, error) {
+	db, err := k.db()
+	if err != nil {
+		return false, err
+	}
+	keks, err := k.source.keys(false)
+	if err != nil {
+		return false, err
+	}
+	_, before := unwrap(r.Before, keks, db.SealID(), r.Name)
+	_, after := unwrap(r.After, keks, db.SealID(), r.Name)
+	return before == nil && after != nil, nil
+}
