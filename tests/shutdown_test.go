@@ -241,6 +241,7 @@ func TestProbesOfJoiningNode(t *testing.T) {
 	g.awaitStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK)
 	g.expectStatus(g.Site+"/hello", http.StatusOK)
 	g.awaitStatus(g.Site+"/dgate/readyz", http.StatusOK)
+	g.awaitStatus(g.Site+"/dgate/readyz/startup", http.StatusOK)
 	expectReady(true)
 
 	if err := errors.Join(first.Kill(), g.Restart()); err != nil {

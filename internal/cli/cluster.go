@@ -103,7 +103,7 @@ func (s *session) statusCommand() *cobra.Command {
 func (s *session) readyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "ready", Short: "Fail unless the node accepts writes and passes its self-check",
-		Long:    "Request the probe /dgate/readyz, and print nothing if its status is ok. Use it\nbetween the steps of a rolling restart, and as the health check of a container.",
+		Long:    "Request /dgate/readyz and /dgate/readyz/startup, and print nothing if both pass.\nUse it between the steps of a rolling restart, and as a container's health check.",
 		Example: "  " + s.program.Name + " cluster ready",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -112,6 +112,12 @@ func (s *session) readyCommand() *cobra.Command {
 				var body struct{ Status, Error string }
 				if err == nil && json.Unmarshal(response.Body, &body) == nil && body.Status == adminapi.Degraded {
 					return fmt.Errorf("the node is not ready; see cluster status: %s", oneLine(cmp.Or(body.Error, body.Status)))
+				}
+				if err == nil {
+					_, err = client.Do(cmd.Context(), adminclient.Get(nil, "readyz", "startup"))
+					if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status < http.StatusInternalServerError {
+						return nil // earlier releases lack this probe
+					}
 				}
 				if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusServiceUnavailable {
 					return fmt.Errorf("the node is not ready; see cluster status: %w", err)

@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -169,5 +170,23 @@ func TestBackupBreaksOff(t *testing.T) {
 	got = sh.run(t, "restore FILES/cut --identity FILES/key.txt --yes")
 	if got.Code != 1 || !strings.Contains(got.Stderr, "decrypt") || len(cluster.Calls) != 0 {
 		t.Errorf("%+v, calls %v", got, cluster.Calls)
+	}
+}
+
+// A node accepts writes before it votes, when stopping the next node would still lose the quorum.
+func TestReadyNeedsStartupProbe(t *testing.T) {
+	admin := admintest.New(t).Handler()
+	for status, want := range map[int]int{200: 0, 401: 0, 404: 0, 503: 1} {
+		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if status != http.StatusOK && strings.HasSuffix(r.URL.Path, "/readyz/startup") {
+				w.WriteHeader(status)
+				return
+			}
+			admin.ServeHTTP(w, r)
+		}))
+		t.Cleanup(srv.Close)
+		if got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "cluster ready"); got.Code != want {
+			t.Errorf("startup probe %d: %+v, want exit code %d", status, got, want)
+		}
 	}
 }
