@@ -22,11 +22,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, e
 	if err != nil {
 		return state.SnapshotHeader{}, err
 	}
-	now := time.Now().UTC()
-	header, err := s.backup(ctx, now, w)
-	if err != nil && state.NoSpace(err) && ctx.Err() == nil {
-		header, err = s.db.Backup(&stoppable{withContext(ctx, w), s.stop}, now)
-	}
+	header, err := s.backup(ctx, time.Now().UTC(), &stoppable{withContext(ctx, w), s.stop})
 	if err != nil {
 		return state.SnapshotHeader{}, fmt.Errorf("backup: %w", err)
 	}
@@ -36,17 +32,22 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, e
 // backup writes a backup to a temporary file, and then to w.
 func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header state.SnapshotHeader, err error) {
 	f, err := newSpool(s.cfg.Dir)
+	if err == nil {
+		if header, err = s.db.Backup(&stoppable{withContext(ctx, f), s.stop}, now); err != nil {
+			err = errors.Join(err, f.discard())
+		}
+	}
+	if state.NoSpace(err) {
+		return s.db.Backup(w, now)
+	}
 	if err != nil {
 		return header, err
 	}
 	defer func() { err = errors.Join(err, f.discard()) }()
-	if header, err = s.db.Backup(&stoppable{withContext(ctx, f), s.stop}, now); err != nil {
-		return header, err
-	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return header, err
 	}
-	_, err = io.Copy(&stoppable{withContext(ctx, w), s.stop}, f.File)
+	_, err = io.Copy(w, f.File)
 	return header, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -195,5 +196,24 @@ func TestRestoresInEachOthersWay(t *testing.T) {
 		if err := restore(); err != nil || len(names(t, n, state.Part)) != 0 {
 			t.Errorf("after a part that came late: %v, %v", names(t, n, state.Part), err)
 		}
+	}
+}
+
+// fullOnce is a destination that has no space for its first write.
+type fullOnce struct{ writes int }
+
+func (w *fullOnce) Write(b []byte) (int, error) {
+	if w.writes++; w.writes == 1 {
+		return len(b) / 2, syscall.ENOSPC
+	}
+	return len(b), nil
+}
+
+func TestBackupToFullDestination(t *testing.T) {
+	t.Parallel()
+	n := start(t, quiet(Config{Dir: t.TempDir(), timing: quick()}))
+	var w fullOnce
+	if _, err := n.Backup(t.Context(), &w); !errors.Is(err, syscall.ENOSPC) || w.writes != 1 {
+		t.Errorf("error %v after %d writes, want ENOSPC after one", err, w.writes)
 	}
 }

@@ -34,7 +34,7 @@ type data struct {
 	rebuilt string                 // why the state was rebuilt, or ""
 	behind  bool                   // at startup, the log had entries that db had not applied
 	keeping sync.Mutex             // held while the cluster-id file is written
-	keptID  atomic.Pointer[string] // the ID in the cluster-id file
+	keptID  atomic.Pointer[string] // the last ID that was read from the cluster-id file, or whose write was attempted
 	stop    chan struct{}          // closed on shutdown, to abort all waits
 }
 

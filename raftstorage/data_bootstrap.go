@@ -84,22 +84,26 @@ func (d *data) followClusterID() {
 
 // keepClusterID writes the cluster-id file. A full disk is not an error.
 func (d *data) keepClusterID() error {
-	d.keeping.Lock()
-	defer d.keeping.Unlock()
-	id := d.db.ClusterID()
-	if kept := d.keptID.Load(); d.files == nil || kept != nil && *kept == id {
-		return nil
-	}
-	defer d.keptID.Store(&id)
-	if id == "" {
-		return nil
-	}
-	err := errors.Join(atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), true), atomicfile.Remove(d.cfg.path(joiningFile)))
+	err := d.writeClusterID()
 	if state.NoSpace(err) {
 		d.log().Warn("no space for the copy of the cluster's id", zap.Error(err)) // retried at the next start
 		return nil
 	}
-	if err != nil {
+	return err
+}
+
+func (d *data) writeClusterID() error {
+	if d.files == nil {
+		return nil
+	}
+	d.keeping.Lock()
+	defer d.keeping.Unlock()
+	id := d.db.ClusterID()
+	defer d.keptID.Store(&id) // even after an error, or followClusterID would retry for every log entry
+	if id == "" {
+		return nil
+	}
+	if err := errors.Join(atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), true), atomicfile.Remove(d.cfg.path(joiningFile))); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	return nil

@@ -94,7 +94,7 @@ func (s *store) finishRecovery(ctx context.Context) error {
 			return fmt.Errorf("new id of the cluster: %w", err)
 		}
 	}
-	if err := s.keepClusterID(); err != nil {
+	if err := s.writeClusterID(); err != nil { // once the recovery is finished, an outdated file would prevent a start
 		return err
 	}
 	return s.pledge.Kept()

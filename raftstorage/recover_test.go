@@ -1,6 +1,8 @@
 package raftstorage
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -96,4 +98,22 @@ func TestInterruptedRecovery(t *testing.T) {
 	c.open(i) // it does not come up again
 	write(t, c.nodes[(i+1)%3], service("c", "http://a"))
 	c.same()
+}
+
+func TestRecoveryWaitsForClusterIDFile(t *testing.T) {
+	t.Parallel()
+	s := start(t, quiet(Config{Dir: t.TempDir(), timing: quick()})).store
+	id, path := form.NewID(), s.cfg.path(clusterIDFile)
+	must(t, os.MkdirAll(filepath.Join(path+".new", "obstacle"), 0o700))
+	must(t, s.pledge.Change(func(v *form.Promises) error { v.Recovering = id; return nil }))
+	for range 2 {
+		if s.finishRecovery(t.Context()) == nil {
+			t.Fatal("the recovery finished with an outdated cluster-id file")
+		}
+	}
+	must(t, os.RemoveAll(path+".new"))
+	must(t, s.finishRecovery(t.Context()))
+	if got, err := os.ReadFile(path); string(got) != id+"\n" {
+		t.Errorf("the file has %q (%v), want %s", got, err, id)
+	}
 }
