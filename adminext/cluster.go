@@ -116,18 +116,21 @@ func clusterTransfer(c *call) (*reply, error) {
 	if err := c.readRequest(&request); err != nil {
 		return nil, err
 	}
-	if request.ID != "" {
-		var err error
-		if request.ID, err = c.memberID(request.ID); err != nil {
-			return nil, err
+	return c.done(c.transfer(request.ID))
+}
+
+// transfer moves leadership to the member with the given ID, name or address, or to any member if to is empty.
+func (c *call) transfer(to string) (err error) {
+	if to != "" {
+		if to, err = c.memberID(to); err != nil {
+			return err
 		}
 	}
-	c.audit("transferring leadership", zap.String("to", request.ID))
-	err := c.app.Operations().Transfer(c.r.Context(), request.ID)
-	if err == nil {
+	c.audit("transferring leadership", zap.String("to", to))
+	if err = c.app.Operations().Transfer(c.r.Context(), to); err == nil {
 		c.awaitLeader()
 	}
-	return c.done(err)
+	return err
 }
 
 const (

@@ -60,6 +60,8 @@ func TestClusterOperations(t *testing.T) {
 		"v1: readyz":                      {"GET", "raftadmin/readyz", "", three, 200, "", `"status":"ok"`},
 		"v1: remove":                      {"POST", "raftadmin/RemoveServer", `{"id":"n2","prev_index":0}`, three, 202, "remove n2 force=false", `"error":""`},
 		"v1: transfer":                    {"POST", "raftadmin/LeadershipTransferToServer", `{"id":"n2","address":"n2:7373"}`, three, 202, `transfer to "n2"`, ""},
+		"v1: transfer by address":         {"POST", "raftadmin/LeadershipTransferToServer", `{"address":"n2:7373"}`, three, 202, `transfer to "n2"`, ""},
+		"v1: prev_index, strictly":        {"POST", "raftadmin/RemoveServer?strict=true", `{"id":"n2","prev_index":7}`, three, 400, "", "prev_index is ignored"},
 		"v1: barrier":                     {"POST", "raftadmin/Barrier", "", three, 202, "", `"index"`},
 		"v1: snapshot":                    {"POST", "raftadmin/Snapshot", "", three, 202, "", `"index"`},
 		"v1: a member is added again":     {"POST", "raftadmin/AddVoter", `{"id":"n2","address":"n2:7373"}`, three, 202, "", ""},

@@ -1,10 +1,12 @@
 package adminext
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -72,7 +74,11 @@ func runRaftAdmin(c *call) (*reply, error) {
 			if err := json.Unmarshal(data, &request); err != nil {
 				return nil, resource.Errorf(resource.BadRequest, `the body must be JSON such as {"id": "…", "address": "…"}`)
 			}
-			if _, err := c.checkUnknown(data, request); err != nil {
+			ignored := unknownFields(data, reflect.TypeOf(request))
+			if request.PrevIndex != 0 {
+				ignored = append(ignored, "prev_index is ignored: the command runs even if the membership has changed")
+			}
+			if err := c.reportUnknown(ignored); err != nil {
 				return nil, err
 			}
 		}
@@ -115,14 +121,14 @@ func demoteVoter(*call, raftRequest) (*reply, error) {
 }
 
 func removeServer(c *call, request raftRequest) (*reply, error) {
-	if _, err := c.removeMember(request.ID, false); err != nil {
+	if _, err := c.removeMember(cmp.Or(request.ID, request.Address), false); err != nil {
 		return nil, err
 	}
 	return c.raftDone(nil)
 }
 
 func transferLead(c *call, request raftRequest) (*reply, error) {
-	return c.raftDone(c.app.Operations().Transfer(c.r.Context(), request.ID))
+	return c.raftDone(c.transfer(cmp.Or(request.ID, request.Address)))
 }
 
 func raftBarrier(c *call, _ raftRequest) (*reply, error) {

@@ -2,11 +2,14 @@ package caddymodule
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 
+	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
+	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
@@ -18,7 +21,8 @@ func init() { httpcaddyfile.RegisterGlobalOption("dgate", parseApp) }
 // parseApp parses the global option. A second block is merged into the first.
 func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	a := new(App)
-	if before, ok := existing.(httpcaddyfile.App); ok {
+	before, ok := existing.(httpcaddyfile.App)
+	if ok {
 		if err := json.Unmarshal(before.Value, a); err != nil {
 			return nil, err
 		}
@@ -27,7 +31,24 @@ func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 		return nil, err
 	}
 	a.ResourcesDigest = digestResources(a.Resources, a.bundleCache())
-	return httpcaddyfile.App{Name: "dgate", Value: caddyconfig.JSON(a, nil)}, nil
+	after := caddyconfig.JSON(a, nil)
+	if options := replacedOptions(before.Value, after); len(options) > 0 {
+		caddy.Log().Named("dgate").Warn("this dgate block replaces options of an earlier one; give each of them once",
+			zap.Strings("options", options), zap.String("file", d.File()), zap.Int("line", d.Line()))
+	}
+	return httpcaddyfile.App{Name: "dgate", Value: after}, nil
+}
+
+// replacedOptions returns the options that lose their value between two JSON encodings of the app.
+func replacedOptions(before, after []byte) []string {
+	var was, is map[string]json.RawMessage
+	if json.Unmarshal(before, &was) != nil || json.Unmarshal(after, &is) != nil {
+		return nil // there is no earlier block
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(was)), func(option string) bool {
+		merged := slices.Contains(repeatableOptions, option) || option == "encryption_key" || option == "resources_digest"
+		return merged || slices.Equal(was[option], is[option])
+	})
 }
 
 // repeatableOptions lists the options that may be repeated in a block.

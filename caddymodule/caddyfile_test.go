@@ -76,3 +76,11 @@ func adapt(t *testing.T, file, source string) string {
 	}
 	return strings.ReplaceAll(out.String(), dir, "{dir}")
 }
+
+func TestReplacedOptions(t *testing.T) {
+	before := App{DataDir: "a", Storage: memory, Tags: []string{"a"}, ResourcesDigest: "a"}
+	after := App{DataDir: "b", Storage: memory, Tags: []string{"a", "b"}, ResourcesDigest: "b", Limits: &Limits{}}
+	if diff := cmp.Diff([]string{"data_dir"}, replacedOptions(caddyconfig.JSON(&before, nil), caddyconfig.JSON(&after, nil))); diff != "" {
+		t.Error(diff)
+	}
+}

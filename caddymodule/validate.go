@@ -3,6 +3,7 @@ package caddymodule
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -94,19 +95,25 @@ func (a *App) complete() []change.Change {
 	for _, res := range a.objects {
 		known[res.Key()] = true
 	}
-	var changes []change.Change
-	for _, res := range a.objects {
-		missing := false
+	skip := func(res manifest.Resource) bool {
 		for _, ref := range res.References() {
 			if !known[ref.Target] {
-				missing = true
-				a.logger.Warn("not checked: it refers to a resource that is not in the files and must already be stored",
+				delete(known, res.Key())
+				a.logger.Warn("not checked: it refers to a resource that is not in the files and must already be stored, or to one that was not checked",
 					zap.String("place", res.Place), zap.Stringer("resource", res.Key()), zap.Stringer("missing", ref.Target))
+				return true
 			}
 		}
-		if !missing {
-			changes = append(changes, change.Change{Object: res.Object, Kept: true})
-		}
+		return false
+	}
+	checked := slices.Clone(a.objects)
+	for before := 0; before != len(checked); { // skipping a resource also skips those that refer to it
+		before = len(checked)
+		checked = slices.DeleteFunc(checked, skip)
+	}
+	changes := changesTo(checked)
+	for i := range changes {
+		changes[i].Kept = true
 	}
 	return changes
 }

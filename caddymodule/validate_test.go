@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
 // More resources than fit in one transaction are checked, also against those of earlier batches.
@@ -43,5 +45,16 @@ func TestTryResourcesInBatches(t *testing.T) {
 	add(key("again", 0))
 	if _, err := app.(*App).TryResources(t.Context(), all); err == nil || !strings.HasPrefix(err.Error(), "f.yaml:10003: key default/again: ") {
 		t.Error(err)
+	}
+}
+
+func TestValidationSkipsDependents(t *testing.T) {
+	a := &App{logger: zap.NewNop(), cluster: &raftstorage.Cluster{Join: []string{"peer:7373"}}, objects: manifest.Resources{
+		{Object: &resource.Route{Name: "r", Namespace: "default", Service: "s"}},
+		{Object: &resource.Service{Name: "s", Namespace: "default", Use: []byte(`[{"module": "stored"}]`)}},
+		{Object: &resource.Consumer{Name: "c", Namespace: "default"}},
+	}}
+	if got := a.complete(); len(got) != 1 || got[0].Object.Key().Name != "c" {
+		t.Errorf("checked %v, want only the consumer", got)
 	}
 }

@@ -66,7 +66,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string) error {
 		all = append(all, finding{Level: "error", Message: "the remaining resources were not checked: " + err.Error()})
 	}
 	if level < state.FeatureLevel {
-		defer fmt.Fprintln(cmd.ErrOrStderr(), "the backup is from an earlier release: for changes that affect all routes, see Upgrading in the changelog")
+		defer fmt.Fprintln(cmd.ErrOrStderr(), "the backup is from an earlier release: for changes that affect all routes, see docs/upgrading.md")
 	}
 	return report(cmd, all, len(objs))
 }

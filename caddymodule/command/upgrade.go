@@ -12,7 +12,7 @@ import (
 )
 
 // behaviorChange describes a difference between releases that affects only some routes. Each corresponds to an entry
-// in an Upgrading section of the changelog.
+// in docs/upgrading.md.
 type behaviorChange struct {
 	level   int // the feature level of the release that made the change
 	effect  string
