@@ -55,12 +55,16 @@ func (t retryAfter) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	rest := resp.Body
 	data, err := io.ReadAll(io.LimitReader(rest, maxProblem))
+	if err != nil {
+		rest.Close() //nolint:errcheck // it has failed already
+		return nil, err
+	}
 	resp.Body = struct {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(withTime(data, at)), rest), rest}
 	resp.ContentLength = -1
-	return resp, err
+	return resp, nil
 }
 
 // readRetryAfter parses a Retry-After value, in seconds or as a date. It returns zero for an invalid value.

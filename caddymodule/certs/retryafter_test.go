@@ -2,6 +2,7 @@ package certs
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -62,5 +63,27 @@ func TestRetryAfterKeepsOtherBodies(t *testing.T) {
 		if got := withTime([]byte(body), time.Now()); string(got) != body {
 			t.Errorf("got %q, want %q", got, body)
 		}
+	}
+}
+
+// brokenProblem is a transport, and the body of its response, which breaks off.
+type brokenProblem struct{ closed bool }
+
+func (b *brokenProblem) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {"5"}}, Body: b}, nil
+}
+
+func (*brokenProblem) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
+
+func (b *brokenProblem) Close() error {
+	b.closed = true
+	return nil
+}
+
+func TestRetryAfterClosesBrokenBody(t *testing.T) {
+	body := new(brokenProblem)
+	resp, err := retryAfter{body}.RoundTrip(nil) //nolint:bodyclose // there must be none
+	if resp != nil || err == nil || !body.closed {
+		t.Errorf("got %v, %v; closed: %t", resp, err, body.closed)
 	}
 }
