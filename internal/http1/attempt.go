@@ -11,6 +11,7 @@ import (
 	"net/textproto"
 	"strings"
 	"sync"
+	"time"
 )
 
 // Attempt holds the options of one call of [Transport.Send], and what that has found out.
@@ -102,6 +103,7 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 	}
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: d.getConn, GotConn: d.gotConn, WroteHeaders: d.wroteHeaders, GotFirstResponseByte: d.gotByte, Got1xxResponse: a.Interim,
+		WroteRequest: func(info httptrace.WroteRequestInfo) { d.wroteRequest(ctx, info.Err) },
 	}))
 	if a.Body != nil {
 		out.GetBody = d.rewind
@@ -197,6 +199,20 @@ func (d *delegation) wroteHeaders() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stage = Sent
+}
+
+// wroteRequest delays a write error. An upstream may have rejected the upload before it closed the connection, and
+// net/http discards a response that it has not read by the time of the error.
+func (d *delegation) wroteRequest(ctx context.Context, err error) {
+	d.mu.Lock()
+	wait := err != nil && !d.http2
+	d.mu.Unlock()
+	if wait {
+		select {
+		case <-time.After(finishTime):
+		case <-ctx.Done():
+		}
+	}
 }
 
 func (d *delegation) gotByte() {

@@ -1,0 +1,42 @@
+package http1_test
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/http1"
+)
+
+// An upstream rejects a chunked upload and closes. Its response counts, even if the write fails before that is read.
+func TestResponseAfterFailedWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := net.Pipe()
+		go func() {
+			defer server.Close()
+			_, _ = io.CopyN(io.Discard, server, 1000)
+			_ = client.SetWriteDeadline(time.Now())
+			time.Sleep(time.Millisecond)
+			_, _ = io.WriteString(server, "HTTP/1.1 413 Content Too Large\r\nContent-Length: 3\r\n\r\nbig")
+		}()
+		defer time.Sleep(time.Second)
+		settings := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return client, nil }}
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://upstream.test", io.NopCloser(strings.NewReader(strings.Repeat("x", 100_000))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		res, err := http1.New(settings, settings).Send(req, new(http1.Attempt))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		if body, err := io.ReadAll(res.Body); res.StatusCode != http.StatusRequestEntityTooLarge || string(body) != "big" {
+			t.Errorf("got %d %q, %v", res.StatusCode, body, err)
+		}
+	})
+}
