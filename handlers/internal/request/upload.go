@@ -19,6 +19,8 @@ const (
 	maxDrained = 256 << 10
 	// heldBack is how much of a response net/http surely buffers before it sends the header.
 	heldBack = 1 << 10
+	// drainTime is how long the end of a response waits for the rest of a short body.
+	drainTime = 2 * time.Second
 )
 
 // Upload is the response writer of an HTTP/1.x request with a body. Before net/http sends a response header, it discards
@@ -183,25 +185,42 @@ func (u *Upload) End() {
 	if b.whole.Load() && u.request.Context().Err() == nil || u.status == http.StatusSwitchingProtocols {
 		return
 	}
-	if b.mu.TryLock() {
-		defer b.mu.Unlock()
-		switch {
-		case b.touched.Load():
-		case u.duplex:
-			if _, err := io.Copy(io.Discard, b.src); err == nil {
-				return
-			}
-		default:
-			if u.request.Body == io.ReadCloser(b) {
-				u.request.Body = b.src
-			}
+	switch {
+	case u.duplex: // the response has not announced a close
+		if u.drain() {
 			return
 		}
-	} else if http.NewResponseController(u.ResponseWriter).SetReadDeadline(time.Unix(1, 0)) == nil {
+	case b.mu.TryLock():
+		defer b.mu.Unlock()
+		if b.touched.Load() {
+			break
+		}
+		if u.request.Body == io.ReadCloser(b) {
+			u.request.Body = b.src
+		}
+		// Caddy's wrapper hides from net/http that the client awaits 100 Continue, so each would wait for the other.
+		if u.request.Header["Expect"] == nil {
+			return
+		}
+	case u.interrupt():
 		b.mu.Lock() // the server would lift the deadline of a read that is still pending, and then wait for the client
 		defer b.mu.Unlock()
 	}
 	u.closeConnection()
+}
+
+// drain discards the rest of the body, and reports whether the connection can take another request.
+func (u *Upload) drain() bool {
+	timer := time.AfterFunc(drainTime, func() { u.interrupt() })
+	u.body.mu.Lock()
+	defer u.body.mu.Unlock()
+	_, err := io.Copy(io.Discard, u.body.src)
+	return timer.Stop() && err == nil && u.request.Context().Err() == nil
+}
+
+// interrupt makes a pending read fail, and reports whether it could.
+func (u *Upload) interrupt() bool {
+	return http.NewResponseController(u.ResponseWriter).SetReadDeadline(time.Unix(1, 0)) == nil
 }
 
 // unfinished reports whether the body has been asked for, and has not all arrived. u may be nil.
