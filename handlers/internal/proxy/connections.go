@@ -145,6 +145,9 @@ func newConnPool(ctx caddy.Context, base json.RawMessage, key upstream.Transport
 	if http2 && !key.TLS {
 		rt.Versions = []string{"h2c"}
 	}
+	if key.Upgrade && !http2 && (rt.Versions == nil || slices.Contains(rt.Versions, "1.1")) {
+		rt.Versions = []string{"1.1"}
+	}
 	if err := rt.Provision(ctx); err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
 	}

@@ -78,6 +78,7 @@ func (x *Exchange) send(req *http.Request, via *Via) (res *http.Response, moveOn
 	if err = x.body.attach(out); err == nil {
 		key := x.credentials.transport(x.target)
 		key.GRPC = x.body != nil && isGRPC(out.Header)
+		key.Upgrade = key.TLS && out.Header["Upgrade"] != nil && !strings.EqualFold(out.Header.Get("Upgrade"), "websocket")
 		res, err = via.Transport.Send(x.credentials.sign(out), key, &x.Attempt)
 	}
 	if err == nil {

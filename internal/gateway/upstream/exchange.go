@@ -151,8 +151,12 @@ func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Requ
 		return r, err
 	}
 	x.timeouts = timeouts{attempt: time.Duration(svc.RequestTimeout), total: time.Duration(svc.TotalTimeout)}
-	if x.Service.settings.Transport.ResponseHeaderTimeout != nil {
+	switch own := x.Service.settings.Transport.ResponseHeaderTimeout; {
+	case own == nil:
+	case *own == 0:
 		x.timeouts.attempt = 0
+	case x.timeouts.attempt > 0: // the transport's timer does not start while an upstream reads no more of the request
+		x.timeouts.attempt = max(x.timeouts.attempt, time.Duration(*own))
 	}
 	if x.timeouts.total > 0 || x.Service.settings.ownRetries() {
 		x.started = time.Now()

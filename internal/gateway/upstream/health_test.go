@@ -216,3 +216,35 @@ func TestCanaryOfServiceFollowsBaseline(t *testing.T) {
 		}
 	})
 }
+
+// Retries do not let one request eject every upstream, whichever passive check it fails.
+func TestOneRequestLeavesAnUpstream(t *testing.T) {
+	for _, tt := range []struct {
+		path      string
+		upstreams int
+	}{{report, 1}, {report, 3}, {missing, 2}, {missing, 3}} {
+		synctest.Test(t, func(t *testing.T) {
+			res := withChecks(`"passive": {"fail_duration": "1h", "unhealthy_latency": "2s", "unhealthy_status": [503]}`)
+			res.RetryOn = []int{503}
+			f := newFleet(res, slices.Repeat([]string{responds}, tt.upstreams)...)
+			f.get(t.Context(), tt.path)
+			if c := f.get(t.Context(), "/"); c.status != http.StatusOK {
+				t.Errorf("%+v: the next request got %d", tt, c.status)
+			}
+		})
+	}
+}
+
+// response_header_timeout starts only when the request has been sent, so it must not turn requestTimeout off.
+func TestRequestTimeoutBesideHeaderTimeout(t *testing.T) {
+	for own, want := range map[string]time.Duration{"1s": 5 * time.Second, "9s": 9 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			f, began := newFleet(resource.Service{
+				RequestTimeout: resource.Duration(5 * time.Second), Proxy: json.RawMessage(`{"transport": {"response_header_timeout": "` + own + `"}}`),
+			}, hangs), time.Now()
+			if status, _, _ := f.send(t.Context(), http.MethodPost, "body"); status != http.StatusGatewayTimeout || time.Since(began) != want {
+				t.Errorf("%s: got %d after %s, want 504 after %s", own, status, time.Since(began), want)
+			}
+		})
+	}
+}

@@ -65,6 +65,10 @@ type TransportKey struct {
 	Scripted bool
 	// GRPC is set for gRPC calls, whose servers close connections that are pinged often.
 	GRPC bool
+	// Upgrade is set for upgrades over TLS, which need HTTP/1.1. For WebSockets, net/http selects that by itself.
+	Upgrade bool
+	// Check is set for active health checks that must not wait for the connections of requests.
+	Check bool
 	// ServerName is the name that the certificate of a discovered address must have.
 	ServerName string
 	// Certificate is the client certificate, or nil.

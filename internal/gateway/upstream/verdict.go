@@ -95,7 +95,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 		v.evidence = unreachable
 	case timedOut && upload.unfinished && failedIn(err, "read"): // read_timeout also runs during an upload
 	case x.Stage == http1.Connecting, timedOut:
-		v.evidence, v.listed = x.suspicion(true), x.passive().tooSlow(x.waited)
+		v.evidence = x.suspicion(!x.passive().tooSlow(x.waited)) // unhealthy_latency applies even if others were served
 	case upload.slow: // upstreams close connections to slow clients
 	case x.Stale && x.waited < longWait && x.tracker != nil && !x.tracker.lostAgain(x.began):
 	case upload.unfinished: // an upstream may also reject an upload by closing
@@ -260,8 +260,10 @@ func (x *Exchange) recordHealth(v verdict) {
 		h.failed(x.began, cause, v.evidence == unreachable)
 	}
 	switch {
-	case v.listed || v.evidence == unreachable:
+	case v.evidence == unreachable:
 		h.count(x.passive(), true)
+	case v.listed: // a request that has already failed elsewhere may be the cause
+		h.count(x.passive(), len(x.blamed) == 1)
 	case v.evidence == suspect:
 		x.suspects = append(x.suspects, h)
 	}
