@@ -122,6 +122,8 @@ services:
           - { name: request-transformer, config: { add: { headers: ["X-Tenant:$(headers.host)"] } } }
       - { name: down, paths: [/down], plugins: [{ name: request-termination }, { name: response-transformer, config: { add: { headers: ["Retry-After:5"] } } }] }
       - { name: text, paths: ['~/files/[^/]+\.txt$'], plugins: [{ name: key-auth }] }
+      - { name: item, paths: ['~/files/item/(?<id>[^#?/]+)$', '~/files/urn/[^/:]+$', '~/files/mail/[\w%]+/?$', '~/files/all/[^?]*$'], plugins: [{ name: key-auth }] }
+      - { name: term, paths: [/term], plugins: [{ name: request-transformer, config: { add: { headers: ["X-Term:$(query_params.q)"] } } }] }
       - { name: files, paths: [/files] }
       - { name: host, paths: [/host], hosts: ["shop.*"], preserve_host: true }
 plugins:
@@ -263,6 +265,13 @@ func testImportKong(t *testing.T, deny bool) {
 		{"GET /files/a%0A.txt", "", 401, ""},
 		{"GET /files/a%0A.%74xt", "", 400, ""},
 		{"GET /files/a%2Fb.txt", "", 404, ""},
+		{"GET /files/item/a%23b%3F", "", 401, ""},
+		{"GET /files/item/a%23b%3F", adaKey, 200, ""},
+		{"GET /files/all/a%3F", "", 401, ""},
+		{"GET /files/urn/a%3Ab", "", 404, ""},
+		{"GET /files/mail/a%40b", "", 404, ""},
+		{"GET /files/a%3Ab", "", 200, ""},
+		{"GET /term?q=a;b+c", "", 200, "X-Term=a;b c"},
 		{"GET /files//a.txt", "", 400, ""},
 		{"GET /files/x/../a.txt", "", 400, ""},
 		{"GET /host", "Host: Shop.example", 200, "host=shop.example"},

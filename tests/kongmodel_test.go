@@ -94,7 +94,7 @@ func TestImportKongAgainstModel(t *testing.T) {
 		for i := range 7 {
 			r := kongRoute{
 				Name: fmt.Sprint("r", i, "_"), Service: fmt.Sprint("s", i), Priority: random.IntN(3), Strip: random.IntN(2) == 0, Handling: "v0",
-				Paths:   some(1, "/", "/a", "/a/", "/a/b", "/ab", "/b", "/a/1", `~/a/\d+$`, `~/a/[^/]+/b`, `~/a/.*`, `~/[ab]+`, `~/a/b$`, `~/a/\d`),
+				Paths:   some(1, "/", "/a", "/a/", "/a/b", "/ab", "/b", "/a/1", `~/a/\d+$`, `~/a/[^/]+/b`, `~/a/.*`, `~/[ab]+`, `~/a/b$`, `~/a/\d`, `~/a/[^#?/]+$`),
 				Hosts:   some(3, "x.example", "y.example", "*.example", "*.z.example"),
 				Methods: some(3, "GET", "POST", "PUT"),
 			}
@@ -123,7 +123,7 @@ func TestImportKongAgainstModel(t *testing.T) {
 		for range 100 {
 			request := harness.Request{
 				Method: pick("GET", "POST", "PUT"),
-				URL:    pick("/", "/a", "/a/", "/ab", "/ab/", "/a/b", "/a/b/c", "/a/bc", "/a/1", "/a/12", "/a/1/b", "/b", "/b/x", "/c"),
+				URL:    pick("/", "/a", "/a/", "/ab", "/ab/", "/a/b", "/a/b/c", "/a/bc", "/a/1", "/a/12", "/a/1/b", "/b", "/b/x", "/c", "/a/x%23y"),
 				Header: http.Header{"Host": {pick("x.example", "y.example", "a.z.example", "other.test")}, "X-A": {pick("ON", "off")}, "X-B": {pick("on", "off")}},
 			}
 			var best []int
@@ -150,8 +150,9 @@ func TestImportKongAgainstModel(t *testing.T) {
 				twin, seen := request, harness.Echo{}
 				twin.URL = fmt.Sprintf("%s%%%X", request.URL[:last], request.URL[last])
 				_ = json.Unmarshal([]byte(g.do(twin).Body), &seen)
+				plain, _ := url.PathUnescape(got)
 				// A repetition may end before the escape, and leave it in the path.
-				if path, _ := url.PathUnescape(seen.Path); path != "" && path != got && path != got+"/"+request.URL[last:] {
+				if path, _ := url.PathUnescape(seen.Path); path != "" && path != plain && path != plain+"/"+request.URL[last:] {
 					t.Fatalf("seed %d: %v: got %s, want %s\n%s", seed, twin, path, got, text)
 				}
 			}

@@ -65,6 +65,11 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		return im.prune && target.Owns(key) && (!ok || !found.Edited(service))
 	}
 	again := found.Merge(routes, follows)
+	if !target.namespace.DenyByDefault { // which closes such routes
+		if err := found.CheckSecurity(routes, target.Owns); err != nil {
+			return err
+		}
+	}
 	for _, key := range found.Kept {
 		target.Disown(key)
 	}

@@ -169,3 +169,27 @@ func TestImportMovesPreflight(t *testing.T) {
 	sh.must(t, "import FILES/api.yml --preflight --prune")
 	sh.prints(t, "route get get-b-preflight", 0, "API-b")
 }
+
+func TestImportKeepsExpiryAndPlan(t *testing.T) {
+	sh := newShell(t, map[string]string{"kong.yml": shopFile("{paths: [/a]}", "{key: old}")})
+	sh.must(t, "import FILES/kong.yml", "key set ada expiresAt=2020-01-01T00:00:00Z", "consumer set ada plan=free")
+	sh.prints(t, "import FILES/kong.yml", 0, "nothing to change", "key default/ada stays expired")
+
+	// Usernames without a valid character are numbered, so the second gets the name of a removed first.
+	const first, second = `{username: α, keyauth_credentials: [{key: a}]}, `, `{username: β, keyauth_credentials: [{key: b}]}]}`
+	sh.save(t, "more.yml", `{_format_version: "3.0", consumers: [`+first+second)
+	sh.must(t, "import FILES/more.yml", "consumer set consumer plan=gold")
+	sh.save(t, "more.yml", `{_format_version: "3.0", consumers: [`+second)
+	sh.prints(t, "import FILES/more.yml", 0, "gets a key of another consumer")
+	sh.prints(t, "consumer get consumer", 0, "!gold")
+}
+
+func TestImportForgottenSecurity(t *testing.T) {
+	const head = `{openapi: 3.0.3, servers: [{url: "http://a"}], security: [{k: []}],
+  components: {securitySchemes: {k: {type: apiKey, in: header, name: K}}}, paths: {/a: {get: {}}`
+	sh := newShell(t, map[string]string{"api.yml": head + "}}"})
+	sh.must(t, "import FILES/api.yml --security", "import FILES/api.yml")
+	sh.save(t, "api.yml", head+", /b: {get: {}}}}")
+	sh.prints(t, "import FILES/api.yml", 1, "get-b would have no authentication")
+	sh.prints(t, "import FILES/api.yml --security", 0, "+ route default/get-b")
+}

@@ -185,7 +185,9 @@ func (p predicate) convert(lower bool) string {
 	comparison, placeholder := comparisons[p.operator], placeholders[p.field]
 	expr := anchored(comparison, literalRegexp(p.value))
 	if p.operator == "~" {
-		expr = p.value
+		if expr = p.value; p.field == "http.path" {
+			expr = matchDelimiters(expr)
+		}
 	}
 	fold := lower || p.field == "http.host"
 	if fold {

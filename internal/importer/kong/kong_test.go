@@ -513,7 +513,13 @@ func TestMaxPasswords(t *testing.T) {
 }
 
 func TestDroppedHeaders(t *testing.T) {
-	for _, field := range []string{"headers: {x_v: [a]}", "plugins: [{name: rate-limiting, config: {hour: 1, limit_by: header, header_name: x_v}}]"} {
+	for _, field := range []string{
+		"headers: {x_v: [a]}",
+		"plugins: [{name: rate-limiting, config: {hour: 1, limit_by: header, header_name: x_v}}]",
+		"plugins: [{name: correlation-id, config: {header_name: x_v}}]",
+		"plugins: [{name: request-termination, config: {trigger: x_v}}]",
+		"plugins: [{name: request-transformer, config: {rename: {headers: ['x_v:v']}}}]",
+	} {
 		if got := findings(convert(t, withRoutes("{paths: [/], "+field+"}"))); !strings.Contains(got, "a header that Caddy drops") {
 			t.Errorf("%s: findings %q", field, got)
 		}

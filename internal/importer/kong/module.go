@@ -180,7 +180,7 @@ func (l *lua) operand() (code string) {
 			code = "ctx.request().host"
 		}
 	case first == "query_params":
-		code = "query.get(" + string(encode(l.field())) + ")"
+		code = "new URLSearchParams(query.toString()).get(" + string(encode(l.field())) + ")" // query.get skips a value with ;
 	default:
 		l.failed = true
 	}

@@ -24,9 +24,9 @@ type pathRule struct {
 	regexp   string
 	params   map[string]string // the pattern's parameters, by the name and number of their group
 	consumes bool              // whether the expression covers what the wildcard matches
-	// encodedSlash says that the expression matches %2F where it does not match a slash. The test, which sees the
-	// decoded path, then misses paths that Kong matches.
-	encodedSlash bool
+	// missed has the reserved characters that the expression matches only when percent-encoded. Kong leaves those
+	// encoded, so the test, which sees the decoded path, misses paths that Kong matches.
+	missed string
 }
 
 var (
@@ -83,6 +83,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	if strings.Contains(strings.ReplaceAll(expr, `\.`, ""), ".") {
 		whole = "(?s)" + whole // the decoded path can have a line feed
 	}
+	whole = matchDelimiters(whole)
 	source, ok := braceless(whole)
 	if !ok || percentEscape.MatchString(expr) { // a condition sees the decoded path
 		prefix := leadingLiteral.FindString(expr)
@@ -98,7 +99,12 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 		rule = prefixRule(string(parts[0].Rune))
 	}
 	rule.regexp, rule.test = source, "{path}.matches("+quote(source)+")"
-	rule.partial, rule.encodedSlash = !rule.toPattern(parts), matchesEncodedSlash(re)
+	rule.partial = !rule.toPattern(parts)
+	for _, r := range "/!*'();:@&=+$,[]" {
+		if matchesOnlyEncoded(re, r) != nil {
+			rule.missed += string(r)
+		}
+	}
 	return rule, true
 }
 
@@ -138,8 +144,33 @@ func (p pathRule) encodedTest() (condition string, ok bool) {
 	return "{uri}.matches(" + quote(expr) + ")", ok
 }
 
-func matchesEncodedSlash(re *syntax.Regexp) bool {
-	return re.Op == syntax.OpCharClass && inClass(re, '%') && !inClass(re, '/') || slices.ContainsFunc(re.Sub, matchesEncodedSlash)
+// matchesOnlyEncoded returns the character classes that match percent-escapes, but not a character itself.
+func matchesOnlyEncoded(re *syntax.Regexp, r rune) (classes []*syntax.Regexp) {
+	if re.Op == syntax.OpCharClass && inClass(re, '%') && !inClass(re, r) {
+		return []*syntax.Regexp{re}
+	}
+	for _, sub := range re.Sub {
+		classes = append(classes, matchesOnlyEncoded(sub, r)...)
+	}
+	return classes
+}
+
+// matchDelimiters adds # and ? to classes such as [^#?/]. A decoded path has them where Kong sees %23 and %3F.
+func matchDelimiters(expr string) string {
+	re, err := syntax.Parse(expr, syntax.Perl)
+	if err != nil {
+		return expr
+	}
+	classes := slices.Concat(matchesOnlyEncoded(re, '#'), matchesOnlyEncoded(re, '?'))
+	if len(classes) == 0 {
+		return expr
+	}
+	for _, class := range classes {
+		if wider, err := syntax.Parse(class.String()+"|[#?]", syntax.Perl); err == nil {
+			*class = *wider
+		}
+	}
+	return re.String()
 }
 
 func inClass(class *syntax.Regexp, r rune) bool {

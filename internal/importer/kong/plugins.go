@@ -17,6 +17,7 @@ func convertCorrelationID(p *plugin, v *conversion) {
 		p.unsupported(v, false, "header_name")
 		return
 	}
+	p.config.reportDropped("header_name", name)
 	v.steps = []step{directives("request_header " + name + " {http.request.uuid}").only("{header." + name + "} == ''")}
 	if echo { // errors get only the first, and the second replaces the upstream's value
 		v.steps = append(v.steps, directives("header "+name+" {header."+name+"}", "header >"+name+" {header."+name+"}"))
@@ -131,6 +132,7 @@ func convertTermination(p *plugin, v *conversion) {
 	case trigger == "":
 		v.responds, s.guard = true, status >= 400
 	case headerName.MatchString(trigger):
+		config.reportDropped("trigger", trigger)
 		s.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
 	default:
 		p.unsupported(v, true, "trigger")

@@ -3,6 +3,7 @@ package kong
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
@@ -37,14 +38,12 @@ func (c *converter) prioritize(matches []*match) {
 			case winner.rank == m.rank && !(samePattern(winner, m) && winner.path.test == m.path.test && slices.Equal(winner.conditions, m.conditions)):
 			case winner.chain == m.chain && !m.strips && m.uri == nil && !samePattern(winner, m): // either gives the same result
 			case preferred(winner, m):
-				if winner.path.partial {
-					m.excludeEncodedSlash(winner)
-				}
+				m.excludeEncoded(winner, winner.path.partial)
 			case sameHostClass(winner, m) && samePattern(winner, m) && (winner.path.partial || winner.conditions != nil):
-				m.excludeEncodedSlash(winner)
+				m.excludeEncoded(winner, true)
 				ifConditional = append(ifConditional, winner) // routes with conditions are tried by name, before the one without
 			default:
-				m.excludeEncodedSlash(winner)
+				m.excludeEncoded(winner, true)
 				c.yield(m, winner)
 			}
 		}
@@ -217,9 +216,16 @@ func (m *match) exclude(condition string) {
 	}
 }
 
-// excludeEncodedSlash keeps a match from taking the requests that the test of a guarded winner misses.
-func (m *match) excludeEncodedSlash(winner *match) {
-	if winner.guarded && winner.path.encodedSlash && winner.chain != m.chain && winner.path.test != m.path.test {
-		m.exclude(and(prefixRule(winner.path.literal).test, "{uri}.matches('(?i)^[^?]*%2f')"))
+// excludeEncoded keeps a match from taking the requests that a guarded winner misses. Unlike its test, its pattern
+// does not miss an encoded slash.
+func (m *match) excludeEncoded(winner *match, byTest bool) {
+	var escapes []string
+	for _, r := range winner.path.missed {
+		if byTest || r != '/' {
+			escapes = append(escapes, strconv.FormatInt(int64(r), 16))
+		}
+	}
+	if winner.guarded && escapes != nil && winner.chain != m.chain && winner.path.test != m.path.test {
+		m.exclude(and(prefixRule(winner.path.literal).test, "{uri}.matches('(?i)^[^?]*%("+strings.Join(escapes, "|")+")')"))
 	}
 }

@@ -77,6 +77,9 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 	}
 	edits := slices.DeleteFunc(readEdits(p, v, "headers", "querystring"), func(e edit) bool {
 		v.changesIdentity = v.changesIdentity || strings.EqualFold(e.name, identityHeader) || strings.EqualFold(e.value.text, identityHeader)
+		if e.target == "headers" && (e.action == "rename" || e.action == "replace") {
+			p.config.reportDropped(e.action, e.name)
+		}
 		if e.target != "headers" || !strings.EqualFold(e.name, "Host") {
 			return false
 		}

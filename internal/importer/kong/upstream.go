@@ -86,6 +86,7 @@ func (u *upstream) selection() options {
 	case hashOn == "ip":
 		return options{{"policy", "client_ip_hash"}}
 	case hashOn == "header":
+		u.reportDropped("hash_on_header", u.text("hash_on_header"))
 		return options{{"policy", "header"}, {"field", u.text("hash_on_header")}}
 	case hashOn == "consumer":
 		return options{{"policy", "header"}, {"field", identityHeader}}

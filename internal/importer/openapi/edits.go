@@ -63,6 +63,22 @@ func (f *Found) Edited(service *resource.Service) bool {
 
 var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 
+// CheckSecurity keeps a forgotten --security from adding unguarded routes to an API whose authentication an earlier import
+// has written. It is called after Merge.
+func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
+	stored, wasSecured := map[string]bool{}, false
+	for _, route := range existing {
+		stored[route.Name] = true
+		wasSecured = wasSecured || owns(route.Key()) && recordedDigest(route.Tags) != "" && indexOf(stepsOf(route.Use), authenticators...) >= 0
+	}
+	for _, route := range f.Routes {
+		if wasSecured && !f.secured && !stored[route.Name] && !f.open[route] && guardsOf(route.Use) == nil {
+			return fmt.Errorf("the new route %s would have no authentication, although an earlier import enforced the security requirements; pass --security", route.Name)
+		}
+	}
+	return nil
+}
+
 func isGuard(s step) bool {
 	return indexOf([]step{s}, authenticators...) == 0 || isDirective(closedByScheme)(s) || isDirective(closedByKong)(s)
 }

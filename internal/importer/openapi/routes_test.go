@@ -75,3 +75,23 @@ func TestTimeAndReservedCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestRelativeServers(t *testing.T) {
+	for _, c := range []struct {
+		url, path string
+		warnings  int
+	}{
+		{"./v2", "/v2/a", 0},
+		{".", "/a", 0},
+		{"v1.0/", "/v1.0/a", 0},
+		{"index.php/v2", "/index.php/v2/a", 0},
+		{"localhost:81/v2", "/v2/a", 1},
+		{"api.example.com/v2", "/v2/a", 1},
+		{"{base}", "/{base}/a", 1},
+	} {
+		found := readWith(t, withFiles(t, nil), `{openapi: 3.0.3, servers: [{url: "`+c.url+`"}], paths: {/a: {get: {}}}}`)
+		if got := found.Routes[0].Paths[0]; got != c.path || len(found.Warnings) != c.warnings {
+			t.Errorf("%s: path %s, warnings %v", c.url, got, found.Warnings)
+		}
+	}
+}

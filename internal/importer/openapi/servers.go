@@ -4,11 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
+
+// bareHost matches the beginning of a URL that has a host and no scheme. A relative path such as v1.0 does not match.
+var bareHost = regexp.MustCompile(`^([\w.-]+:\d+|localhost|([\w-]+\.){2,}[a-z]+|[\w-]+\.(com|net|org|io)|\d+(\.\d+){3})(/|$)`)
 
 // server returns the origin and the path of the first server in a list. A relative URL has no origin.
 func (r *reader) server(list node) (origin, base string) {
@@ -23,6 +28,10 @@ func (r *reader) server(list node) (origin, base string) {
 	for name := range variables.object() {
 		text = strings.ReplaceAll(text, "{"+name+"}", fmt.Sprint(variables.member(name).member("default").value))
 	}
+	if host := bareHost.FindString(text); host != "" {
+		r.warn(servers[0].member("url").place, "has no scheme, so only its path is used; begin it with http:// or https://")
+		text = text[len(host):]
+	}
 	if u, err := url.Parse(text); err == nil {
 		if base = u.Path; u.Host != "" {
 			origin = cmp.Or(u.Scheme, "https") + "://" + u.Host
@@ -32,7 +41,10 @@ func (r *reader) server(list node) (origin, base string) {
 		_, text, _ = strings.Cut(text, "//")
 		_, base, _ = strings.Cut(text, "/")
 	}
-	return origin, strings.TrimSuffix("/"+strings.Trim(base, "/"), "/")
+	if strings.Contains(base, "{") {
+		r.warn(servers[0].member("url").place, "has an undefined variable, which becomes a parameter of every path; give it a default in variables")
+	}
+	return origin, strings.TrimSuffix(path.Clean("/"+base), "/")
 }
 
 // mainServer creates the service of the description's own server.

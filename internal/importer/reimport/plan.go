@@ -47,6 +47,7 @@ type planner struct {
 func (im *Import) Plan(imported []resource.Object, options Options) *Plan {
 	p := &planner{Import: im, Options: options, plan: Plan{Put: slices.Clone(imported)}, claimed: claims(imported), used: map[resource.Key]bool{}}
 	p.nameKeys(imported)
+	p.keepSettings(imported)
 	p.imported = index(imported)
 	p.use(p.Namespace)
 	for _, obj := range imported {
@@ -111,12 +112,35 @@ func (p *planner) nameKeys(imported []resource.Object) {
 	}
 }
 
+// revokedAt is the expiry of a leftover key, in Unix time. Any other is the user's.
+const revokedAt = 1
+
+// keepSettings copies the fields of stored keys and consumers that no file can set.
+func (p *planner) keepSettings(imported []resource.Object) {
+	reassigned := map[string]bool{} // a numbered name can pass to another username
+	for _, k := range All[*resource.APIKey](imported) {
+		if old, ok := p.byKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != revokedAt {
+			reassigned[k.Consumer] = reassigned[k.Consumer] || old.Consumer != k.Consumer
+			if k.ExpiresAt = old.ExpiresAt; k.ExpiresAt.Passed(time.Now()) {
+				p.warn("%s stays expired; remove it from the file, or clear its expiresAt", k.Key())
+			}
+		}
+	}
+	for _, c := range All[*resource.Consumer](imported) {
+		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok && reassigned[c.Name] {
+			p.warn("%s gets a key of another consumer, so its plan and data are reset", c.Key())
+		} else if ok {
+			c.Plan, c.Data = old.Plan, old.Data
+		}
+	}
+}
+
 // compare notes the effects of an imported resource on leftovers. old may be nil.
 func (p *planner) compare(old, obj resource.Object) {
 	switch obj := obj.(type) {
 	case *resource.APIKey:
 		before, ok := old.(*resource.APIKey)
-		p.grants = p.grants || !ok || before.Consumer != obj.Consumer || !before.ExpiresAt.IsZero()
+		p.grants = p.grants || !ok || before.Consumer != obj.Consumer || !before.ExpiresAt.Equal(obj.ExpiresAt.Time)
 	case *resource.Consumer:
 		before, ok := old.(*resource.Consumer)
 		p.grants = p.grants || ok && !slices.Equal(before.Tags, obj.Tags)
@@ -135,7 +159,7 @@ func (p *planner) keep(obj resource.Object) {
 	switch obj := obj.(type) {
 	case *resource.APIKey: // it would be valid for every new route
 		if state = ", and is revoked"; !obj.ExpiresAt.Passed(time.Now()) {
-			obj.ExpiresAt, changed = resource.Time{Time: time.Unix(1, 0).UTC()}, true
+			obj.ExpiresAt, changed = resource.Time{Time: time.Unix(revokedAt, 0).UTC()}, true
 		}
 	case *resource.Route:
 		if len(obj.Paths) == 0 {
