@@ -78,8 +78,11 @@ and 2 if it is aborted.` + filesHelp,
 				if p.effects.ReadOnly && !dryRun {
 					return errReadOnly
 				}
-				if err := cmp.Or(s.showPlan(cmd, p), s.checkStrict()); err != nil || dryRun || !p.differs() {
+				if err := cmp.Or(s.showPlan(cmd, p), s.checkStrict()); err != nil || dryRun {
 					return err
+				}
+				if !p.differs() {
+					return s.checkCanaries(cmd.Context(), client, p, in.prune, try.wanted())
 				}
 				if try.wanted() {
 					return try.run(s, cmd, client, p)

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 )
@@ -67,6 +70,35 @@ func (s *session) candidateCall(method string, path ...string) adminclient.Call 
 		call.Query = url.Values{"namespace": {s.flags.namespace}}
 	}
 	return call
+}
+
+// checkCanaries warns if files that match the stored resources differ from a running canary, as they do after its
+// commit was reverted. With fail, that is an error.
+func (s *session) checkCanaries(ctx context.Context, client *adminclient.Client, p *plan, prune, fail bool) error {
+	var all []candidate.Report
+	if data, err := client.Data(ctx, adminclient.Get(nil, "candidates")); err == nil { // older servers lack the endpoint
+		_ = json.Unmarshal(data, &all)
+	}
+	listed, namespaces := map[string]bool{}, map[string]bool{s.flags.namespace: true}
+	for _, e := range p.effects.Each {
+		listed[nameOf(e.Kind, e.Key)], namespaces[e.Key["namespace"]] = true, true
+	}
+	for _, r := range all {
+		i := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
+			in := c.Key["namespace"]
+			return listed[nameOf(c.Kind, c.Key)] || prune && c.Action == adminapi.Created && p.files.Kinds[c.Kind] && in != "" && namespaces[in]
+		})
+		if i < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
+			continue
+		}
+		text := fmt.Sprintf("a running canary still changes %s, and may be promoted; to stop it, run %s candidate abort",
+			nameOf(r.Changes[i].Kind, r.Changes[i].Key), s.program.Name)
+		if fail {
+			return errors.New(text)
+		}
+		s.warn([]string{text})
+	}
+	return s.checkStrict()
 }
 
 func (s *session) printCandidates(cmd *cobra.Command, all []*candidate.Report) error {

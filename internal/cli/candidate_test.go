@@ -53,6 +53,35 @@ func TestCanaryCommands(t *testing.T) {
 	}
 }
 
+// Applying the previous files does not stop a canary, so it must not look like a rollback.
+func TestApplyOfRevertedCanary(t *testing.T) {
+	sh := newShell(t, map[string]string{
+		"old.yaml":   "services: [{name: s, urls: [http://a]}]",
+		"new.yaml":   "services: [{name: s, urls: [http://b]}]",
+		"added.yaml": "services: [{name: t, urls: [http://b]}]",
+	})
+	sh.run(t, "apply -f FILES/old.yaml")
+	const same = "nothing to change; 1 resource is as listed\n"
+	text := func(name string) string {
+		return "a running canary still changes service default/" + name + ", and may be promoted; to stop it, run dgate-cli candidate abort\n"
+	}
+	for _, tt := range []struct {
+		canary, flags string
+		want          result
+	}{
+		{"new", "--yes", result{0, same, "warning: " + text("s")}},
+		{"new", "--rehearse 1s", result{1, same, text("s")}},
+		{"added", "--canary 5% --prune", result{1, same, text("t")}},
+		{"added", "--canary 5%", result{0, same, ""}},
+	} {
+		sh.run(t, "apply --canary 5% -f FILES/"+tt.canary+".yaml")
+		if diff := cmp.Diff(tt.want, sh.run(t, "apply -f FILES/old.yaml "+tt.flags)); diff != "" {
+			t.Errorf("%s, %s (-want +got):\n%s", tt.canary, tt.flags, diff)
+		}
+		sh.run(t, "candidate abort")
+	}
+}
+
 // TestRehearse: what a rehearsal has found is printed at its end, and an interrupt ends it on the server, too.
 func TestRehearse(t *testing.T) {
 	ended := time.Now()
