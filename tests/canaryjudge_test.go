@@ -78,21 +78,60 @@ func TestRehearsalContinues(t *testing.T) {
 	g.wantText("an outdated canary", proceed("canary=100"), "the candidate has ended")
 }
 
-// A secret that a module keeps in a variable stays in its group, whichever group reads it first.
-func TestCanarySecretInVariable(t *testing.T) {
+// Whatever a module keeps in a variable stays in its group, and all requests that may use it are judged.
+func TestCandidateValueInVariable(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, canarySite)
-	g.put("secret", "api-key", fields{"data": "old"})
-	g.route("r", "", `import { getSecret } from "dgate/secret"; let key; export const requestHandler = () => new Response(key ??= getSecret("api-key"))`, nil)
-	for _, value := range []string{"first", "second"} {
-		id := g.try("canary=100", operation{Kind: "secret", Put: fields{"name": "api-key", "data": value}}).ID
-		for i := range 3 {
-			g.wantText("the canary", g.asClient(i, "/r"), value)
+	g.put("collection", "c", fields{})
+	g.route("other", "", `export const requestHandler = () => new Response("other")`, nil)
+	for kind, tt := range map[string]struct {
+		read string
+		with func(value string) fields
+	}{
+		"secret":   {`getSecret(["api", "key"].join("-"))`, func(v string) fields { return fields{"name": "api-key", "data": v} }},
+		"document": {`(await getDocument("d", "c")).data`, func(v string) fields { return fields{"id": "d", "collection": "c", "data": v} }},
+		"route": {`ctx.route().tags[0]`, func(v string) fields {
+			return fields{"name": "route", "paths": []string{"/route"}, "modules": []string{"route"}, "tags": []string{v}}
+		}},
+	} {
+		g.route(kind, "", `import { getSecret } from "dgate/secret"; import { getDocument } from "dgate/state";
+			let kept; export const requestHandler = async (ctx) => new Response(kept ??= `+tt.read+`)`, nil)
+		g.try("canary=100", operation{Kind: kind, Put: tt.with("old")})
+		g.cli("candidate", "promote")
+		for _, round := range [][3]string{{"canary=100", "first", "first"}, {"canary=100", "second", "second"}, {"rehearse=1h", "third", "old"}} {
+			id := g.try(round[0], operation{Kind: kind, Put: tt.with(round[1])}).ID
+			for i := range 3 {
+				g.asClient(i, "/other")
+				g.wantText(kind+", "+round[0], g.asClient(i, "/"+kind), round[2])
+			}
+			r := g.awaitReport(id, func(r *candidate.Report) bool { return t.Failed() || r.Canary.Requests+r.Counts.Changed >= 3 })
+			if r.Touched != 3 || len(r.Routes) > 1 {
+				t.Errorf("%s, %s: %+v", kind, round[0], r)
+			}
+			g.cli("candidate", "abort")
+			g.wantText(kind+" after the abort", g.asClient(1, "/"+kind), "old")
 		}
-		g.awaitReport(id, func(r *candidate.Report) bool { return t.Failed() || r.Canary.Requests == 3 })
-		g.cli("candidate", "abort")
-		g.wantText("after the abort", g.asClient(1, "/r"), "old")
 	}
+	g.try("canary=100", operation{Kind: "secret", Put: fields{"name": "api-key", "data": "last"}})
+	g.asClient(1, "/secret")
+	g.cli("candidate", "promote")
+	g.wantText("after the promotion", g.asClient(1, "/secret"), "last")
+}
+
+// The requests that read a broken secret are not diluted by the other requests of their module.
+func TestCanaryOfRarelyReadSecret(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	g.put("secret", "status", fields{"data": "200"})
+	g.route("r", "", `import { getSecret } from "dgate/secret";
+		export const requestHandler = (ctx) => new Response("", { status: ctx.request().path.endsWith("pay") ? +getSecret("status") : 200 })`, nil)
+	id := g.try("canary=100&maxErrors=30", operation{Kind: "secret", Put: fields{"name": "status", "data": "500"}}).ID
+	for i := range 60 {
+		for _, path := range []string{"/r/a", "/r/b", "/r/c", "/r/d", "/r/pay"} {
+			g.asClient(i, path)
+		}
+	}
+	g.wantText("the reason", g.awaitReport(id, hasEnded).Reason, "on route default/r")
 }
 
 // No parameter is silently dropped: not by a wider share, and not by an endpoint that does not support it.

@@ -143,6 +143,7 @@ func TestRehearsalImpact(t *testing.T) {
 	e := startEditor(t)
 	for name, change := range map[string]edit{
 		"a tag at the limit":       {"route", limited, limited + ", tags: [a]", "", seenByNobody},
+		"a variable":               {"route", "modules: [toggles]", "modules: [toggles], tags: [a]", "", seenByNobody},
 		"one more path":            {"route", "", "paths: ['/r/*', /s]", "", seenByNobody},
 		"a first response hook":    {"route", "", "modules: [logs]", browser, seenByNobody},
 		"a hook that reads a body": {"route", "", "modules: [reads]", browser, seenByNobody},
@@ -171,7 +172,6 @@ func TestRehearsalImpact(t *testing.T) {
 
 		"a failed If-Match":      {"route", "", "use: [caddy: request_header -If-Match]", `PUT /r/1|If-Match: "old"`, notDecided},
 		"a step on a large body": {"route", "", "use: [module: reads]", "GET /r/large", notDecided},
-		"a variable":             {"route", "modules: [toggles]", "modules: [toggles], tags: [a]", "", notDecided},
 	} {
 		t.Run(name, func(t *testing.T) { e.rehearse(t, change) })
 	}

@@ -20,6 +20,8 @@ type Overlay struct {
 	hashes    map[keyHash]resource.Key        // the API keys that it stores
 	documents map[resource.Key][]resource.Key // by collection
 	kinds     map[resource.Key]bool           // kinds and namespaces, without names
+	data      bool                            // see [View.ChangesData]
+	readers   sync.Map                        // the keys of the modules that have read a changed resource
 	ended     atomic.Bool
 }
 
@@ -42,6 +44,7 @@ func NewOverlay(ops []state.Op, began time.Time) (*Overlay, error) {
 		}
 		o.changes[op.Key] = overlaid{op, len(o.changes)}
 		o.kinds[resource.Key{Kind: op.Key.Kind, Namespace: op.Key.Namespace}], o.kinds[resource.Key{Kind: op.Key.Kind}] = true, true
+		o.data = o.data || !slices.Contains([]string{"route", "module", "namespace", "domain"}, op.Key.Kind)
 		if op.Key.Kind == "document" {
 			o.documents[collectionOf(op.Key)] = append(o.documents[collectionOf(op.Key)], op.Key)
 		}
@@ -90,8 +93,10 @@ const (
 // View is how one request reads the store while there is a candidate. It records which changes the request depends on.
 // A nil View reads the store.
 type View struct {
-	overlay *Overlay
-	mode    ViewMode
+	overlay   *Overlay
+	mode      ViewMode
+	reads     atomic.Uint64 // of changed resources
+	ranReader atomic.Bool
 
 	mu   sync.Mutex
 	used map[int]bool
@@ -126,6 +131,7 @@ func (v *View) Use(keys ...resource.Key) (changed bool) {
 		if !ok {
 			continue
 		}
+		v.reads.Add(1)
 		v.mu.Lock()
 		if v.used == nil {
 			v.used = map[int]bool{}
@@ -135,6 +141,32 @@ func (v *View) Use(keys ...resource.Key) (changed bool) {
 	}
 	return changed
 }
+
+// Group identifies the requests that see the same resources, by the start of their candidate and their mode.
+func (v *View) Group() (time.Time, ViewMode) { return v.overlay.began, v.mode }
+
+// ChangesData reports whether the candidate changes something that the modules of an unchanged route may read.
+func (v *View) ChangesData() bool { return v.overlay.data }
+
+// Enter notes that the request runs a module until leave is called.
+func (v *View) Enter(namespace, module string) (leave func()) {
+	if v == nil {
+		return func() {}
+	}
+	key, before := resource.Key{Kind: "module", Namespace: namespace, Name: module}, v.reads.Load()
+	if _, ok := v.overlay.readers.Load(key); ok {
+		v.ranReader.Store(true)
+	}
+	return func() {
+		if v.reads.Load() != before {
+			v.overlay.readers.Store(key, true)
+		}
+	}
+}
+
+// RanReader reports whether the request has run a module that read a changed resource for an earlier request. The
+// module may have kept the value in a variable.
+func (v *View) RanReader() bool { return v.ranReader.Load() }
 
 // Used returns the positions of those changes in the candidate's record.
 func (v *View) Used() []int {

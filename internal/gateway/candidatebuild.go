@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -172,7 +171,7 @@ func (b *builder) overlay(c *storedCandidate, live *Table) (*Table, error) {
 			delete(t.Namespaces, name)
 			continue
 		}
-		n, err := compile(objs, live.Namespaces[name], over.bundles)
+		n, err := compile(objs, live.Namespaces[name], b.bundles)
 		if err != nil {
 			return nil, fmt.Errorf("namespace %s: %w", name, err)
 		}
@@ -206,10 +205,6 @@ func (b *builder) stage(c *storedCandidate) error {
 		}
 	}
 	for _, op := range c.ops {
-		if !op.Only && op.Key.Kind == "secret" && c.record.Mode == candidate.Canary && b.namespaces[op.Key.Namespace] != nil {
-			own(op.Key.Namespace)
-			b.isolateReaders(op.Key, c.record.ID)
-		}
 		if op.Only || !Routed(op.Key.Kind) {
 			continue
 		}
@@ -225,18 +220,6 @@ func (b *builder) stage(c *storedCandidate) error {
 		}
 	}
 	return nil
-}
-
-// isolateReaders gives a canary its own VMs for the modules that name a secret. A module may keep the value in a variable.
-// Shared VMs would then hide the new value from the canary, or serve it to all clients even after an abort.
-func (b *builder) isolateReaders(secret resource.Key, canary string) {
-	b.bundles = b.bundles.Scoped(canary)
-	modules := b.objects(secret.Namespace).modules
-	for name, m := range modules {
-		if bytes.Contains(m.Payload, []byte(secret.Name)) {
-			modules[name] = new(*m) // its routes are compiled again
-		}
-	}
 }
 
 // clone is a copy whose resources can be replaced.

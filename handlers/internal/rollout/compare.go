@@ -93,7 +93,7 @@ func (c *comparison) judge(live, next *outcome) (d candidate.Difference, undecid
 func (c *comparison) varying(live, next *outcome) (toClient, toUpstream []string, stable bool) {
 	var pairs [][2]*outcome
 	if c.live.Err == nil && c.next.Err == nil && c.live.Match.RunsScripts() && c.live.Match.SameCode(c.next.Match) {
-		pairs = append(pairs, [2]*outcome{next, c.replayNext(live)}) // both share the variables, which may alternate
+		pairs = append(pairs, [2]*outcome{next, c.replayNext(live)}) // the candidate's variables may vary too
 	}
 	for _, pair := range append(pairs, [2]*outcome{live, c.replayLive()}) {
 		a, b := pair[0], pair[1]

@@ -94,7 +94,9 @@ func countedRoute(next, live MatchResult) candidate.Route {
 	return candidate.Route{}
 }
 
-func (req *Request) affected() bool { return req.rerouted || len(req.view.Used()) > 0 }
+func (req *Request) affected() bool { return req.usesChange() || req.view.RanReader() }
+
+func (req *Request) usesChange() bool { return req.rerouted || len(req.view.Used()) > 0 }
 
 // Responding returns the flag to set when the response header is written, or nil.
 func (req *Request) Responding() *atomic.Bool {
@@ -148,6 +150,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 		tally.Untouched()
 	case req.candidate.Record.Mode == candidate.Canary:
 		tally.Touched()
+		req.open.Route.Indirect = !req.usesChange()
 		tally.Served(&req.open, status, failed(state.Result, status))
 	case req.upgrade:
 		req.countUpgrade()

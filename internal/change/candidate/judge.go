@@ -124,7 +124,7 @@ func (j *Judge) route(route Route) *judgedRoute {
 	if j.byRoute == nil {
 		j.byRoute = map[Route]*judgedRoute{}
 	}
-	r, earlier := new(judgedRoute), j.earlier[route]
+	r, earlier := new(judgedRoute), j.earlier[Route{Namespace: route.Namespace, Name: route.Name}]
 	j.byRoute[route], j.routes = r, append(j.routes, r)
 	for signal, failed := range [signals]uint64{earlier.Failures, earlier.Rejected} {
 		n := float64(earlier.Requests)
@@ -246,6 +246,10 @@ func (j *Judge) finalReason(rec *Record) string {
 // Describe adds what the judge knows to a concluded report, and reduces its routes to those with the most failures.
 func (j *Judge) Describe(r *Report) {
 	r.Routes = slices.DeleteFunc(r.Routes, func(c RouteCounts) bool { return c.Name == "" || r.Mode != Canary })
+	for i := range r.Routes {
+		r.Routes[i].Indirect = false
+	}
+	r.Routes = mergeRoutes(r.Routes)
 	added := func(c RouteCounts) float64 { return float64(c.Canary.Failures) * max(0, c.Canary.Rate()-c.Live.Rate()) }
 	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
 		return cmp.Or(cmp.Compare(added(b), added(a)), cmp.Compare(b.Canary.Rejected, a.Canary.Rejected), cmp.Compare(b.Canary.Requests, a.Canary.Requests))

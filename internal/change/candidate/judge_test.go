@@ -13,7 +13,7 @@ import (
 // send serves n requests of as many clients, of which the first bad get a status.
 func (r *run) send(route string, inCanary bool, n, bad, status int) {
 	for i := range n {
-		request, got := Open{InCanary: inCanary, Route: Route{"n", route}, Client: fmt.Sprint(r.now.Unix()*1000 + int64(i))}, 200
+		request, got := Open{InCanary: inCanary, Route: Route{Namespace: "n", Name: route}, Client: fmt.Sprint(r.now.Unix()*1000 + int64(i))}, 200
 		if i < bad {
 			got = status
 		}
@@ -39,7 +39,7 @@ func TestJudge(t *testing.T) {
 	staged := func(seconds int) *run { return newRun(2, time.Duration(seconds)*time.Second, 0.2, 1) }
 	afterErrors := func(failed uint64) *run {
 		r := newRun(1, time.Minute, 1)
-		r.judge.SetEarlier(map[Route]Group{{"n", "r"}: {Served: Served{1000, failed}}})
+		r.judge.SetEarlier(map[Route]Group{{Namespace: "n", Name: "r"}: {Served: Served{1000, failed}}})
 		return r
 	}
 	twoFail := func(status, healthy int) func(*run, int) {
@@ -48,7 +48,7 @@ func TestJudge(t *testing.T) {
 			r.send("r", false, 18, 0, 0)
 			r.send("r", true, healthy, 0, 0)
 			for _, client := range []string{"a", "b"} {
-				r.nodes[0].Served(&Open{InCanary: true, Route: Route{"n", "r"}, Client: client}, status, status >= 500)
+				r.nodes[0].Served(&Open{InCanary: true, Route: Route{Namespace: "n", Name: "r"}, Client: client}, status, status >= 500)
 			}
 		}
 	}
@@ -113,7 +113,7 @@ func TestHangingRequestsEndCanary(t *testing.T) {
 			r := newRun(1, time.Second, 1)
 			state, _ := r.play(400, func(int) {
 				r.send("r", true, healthy, 0, 0)
-				r.nodes[0].Open(&Open{InCanary: true, Route: Route{"n", "hangs"}, Affected: func() bool { return true }})
+				r.nodes[0].Open(&Open{InCanary: true, Route: Route{Namespace: "n", Name: "hangs"}, Affected: func() bool { return true }})
 				time.Sleep(time.Second)
 			})
 			if state != Aborted || !strings.Contains(r.rec.Aborted, "no response") {

@@ -26,6 +26,9 @@ const (
 type Route struct {
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name,omitempty"`
+	// Indirect selects the requests that a change can reach only through a module's variables. They are judged
+	// separately, so that they do not dilute the failures of the others. Only nodes exchange it.
+	Indirect bool `json:"indirect,omitempty"`
 }
 
 // Group counts the requests of the baseline or of the canary.
@@ -202,8 +205,14 @@ func sumRoutes(all []Counts) []RouteCounts {
 			}})
 		}
 	}
+	return mergeRoutes(list)
+}
+
+// mergeRoutes sorts list in place, and adds up the entries of each route.
+func mergeRoutes(list []RouteCounts) []RouteCounts {
+	rank := map[bool]int{true: 1}
 	slices.SortFunc(list, func(a, b RouteCounts) int {
-		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), rank[a.Indirect]-rank[b.Indirect])
 	})
 	sums := list[:0]
 	for _, r := range list {

@@ -96,7 +96,7 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 	for i := range clients {
 		clients[i].address, clients[i].rank = strconv.Itoa(random.IntN(1e9)), random.Float64()
 	}
-	routes := []Route{{"n", "a"}, {"n", "b"}, {"n", "c"}, {"n", "d"}}
+	routes := []Route{{Namespace: "n", Name: "a"}, {Namespace: "n", Name: "b"}, {Namespace: "n", Name: "c"}, {Namespace: "n", Name: "d"}}
 	first, outage := 500/(s.rate*float64(s.step)*1.3), s.outages(random, background)
 	return r.play(3*((1+extraSteps)*s.step+int(maxWait.Seconds())), func(int) {
 		usual := 0.0

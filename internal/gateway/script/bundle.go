@@ -19,14 +19,13 @@ import (
 // bundleKey identifies a bundle by the names, languages and sources of its modules, in order.
 type bundleKey [sha256.Size]byte
 
-// keyOf is the key of a list of modules in a scope; see [Bundles.Scoped].
-func keyOf(scope string, modules []*resource.Module) bundleKey {
+// keyOf is the key of a list of modules.
+func keyOf(modules []*resource.Module) bundleKey {
 	h := sha256.New()
 	part := func(b []byte) {
 		h.Write(binary.AppendUvarint(nil, uint64(len(b))))
 		h.Write(b)
 	}
-	part([]byte(scope))
 	for _, m := range modules {
 		part([]byte(m.Namespace))
 		part([]byte(m.Name))
@@ -65,7 +64,7 @@ func (c *Bundle) name() telemetry.Names {
 // program is a compiled bundle under certain settings.
 type program struct {
 	prog   *js.Program
-	pool   *js.Pool
+	pools  *pools
 	limits js.Limits
 	env    string
 	stats  *moduleStats
@@ -109,15 +108,15 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 	}
 	u := &program{
 		prog: prog, limits: limits, env: env, stats: c.stats, whole: needsWhole(prog, c.Modules), late: waitsUntil(c.Modules),
-		pool: c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name())),
+		pools: newPools(func() *js.Pool { return c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name())) }),
 	}
 	c.current.Store(u)
 	c.failed.Store(nil)
 	if before != nil {
-		before.pool.Close() // requests that have it already finish on it
+		before.pools.close() // requests that have it already finish on it
 	}
 	if c.closed {
-		u.pool.Close()
+		u.pools.close()
 	}
 	return u, nil
 }
@@ -165,7 +164,7 @@ func (c *Bundle) close() {
 	c.closed = true
 	c.runtime.modules.drop(c.name())
 	if u := c.current.Load(); u != nil {
-		u.pool.Close()
+		u.pools.close()
 	}
 }
 
@@ -204,18 +203,14 @@ func (c *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
 type Bundles struct {
 	runtime *Runtime
 	byKey   map[bundleKey]*Bundle
-	scope   string
 }
 
 // NewBundles returns an empty set.
-func (rt *Runtime) NewBundles() Bundles { return Bundles{rt, map[bundleKey]*Bundle{}, ""} }
-
-// Scoped returns a view of the set whose bundles share no VMs with those of other scopes. [Bundles.Keep] covers all scopes.
-func (b Bundles) Scoped(scope string) Bundles { return Bundles{b.runtime, b.byKey, scope} }
+func (rt *Runtime) NewBundles() Bundles { return Bundles{rt, map[bundleKey]*Bundle{}} }
 
 // Get returns the bundle of a list of modules, the entry first.
 func (b Bundles) Get(modules []*resource.Module) *Bundle {
-	key := keyOf(b.scope, modules)
+	key := keyOf(modules)
 	if b.byKey[key] == nil {
 		b.byKey[key] = b.runtime.newBundle(modules, nil)
 	}

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -25,6 +26,8 @@ type Runner struct {
 	r       *http.Request
 	scope   *hook.Scope
 	vm      *js.VM      // borrowed, or nil
+	pool    *js.Pool    // that vm belongs to
+	leave   func()      // to call before vm is returned; see [change.View.Enter]
 	before  savedHeader // the response headers that earlier handlers have set
 
 	record *Record     // nil for a step, before which no cache stores
@@ -131,6 +134,8 @@ func (s *Runner) ended(err error) {
 // borrow gets a VM, unless the runner has one.
 func (s *Runner) borrow() (err error) {
 	if s.vm == nil {
+		view := change.ViewOf(s.r.Context())
+		s.pool, s.leave = s.pools.of(view), view.Enter(s.names.Namespace, s.names.Module)
 		s.vm, err = s.pool.GetFor(s.r.Context(), s.names.Route)
 	}
 	return err
@@ -168,13 +173,15 @@ func (s *Runner) release() {
 		s.vm = nil
 		finish := s.scope.Linger()
 		if finish == nil {
+			s.leave()
 			s.pool.Put(vm)
 			return
 		}
-		pool := s.pool
+		pool, leave := s.pool, s.leave
 		s.runtime.tasks.start(func() {
 			defer pool.Put(vm)
 			finish()
+			leave()
 		})
 	}
 }

@@ -25,11 +25,12 @@ func (c *Bundle) RunScheduled(ctx context.Context, in *resource.Namespace, sched
 	if err != nil {
 		return fmt.Errorf("compile: %w", err)
 	}
-	vm, err := u.pool.Get(ctx)
+	pool := u.pools.of(nil)
+	vm, err := pool.Get(ctx)
 	if err != nil {
 		return err
 	}
-	defer u.pool.Put(vm)
+	defer pool.Put(vm)
 	stats, began := &u.stats.hooks[hook.Scheduled], time.Now()
 	info := hook.Info{Namespace: in, MaxBody: u.maxBody()}
 	finish, err := hook.RunScheduled(ctx, vm, info, schedule, due)

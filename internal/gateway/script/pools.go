@@ -1,0 +1,77 @@
+package script
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+// pools holds the VMs of a program. A module may keep whatever it reads in a variable, so requests that see a
+// candidate's changes never share a VM with requests that do not.
+type pools struct {
+	create func() *js.Pool
+	stable atomic.Pointer[js.Pool]
+
+	mu        sync.Mutex
+	candidate time.Time // identifies the candidate that groups belong to
+	groups    map[change.ViewMode]*js.Pool
+	closed    bool
+}
+
+func newPools(create func() *js.Pool) *pools {
+	p := &pools{create: create, groups: map[change.ViewMode]*js.Pool{}}
+	p.stable.Store(create())
+	return p
+}
+
+// of returns the pool for a request with the given view, which may be nil. If the candidate changes data, the baseline
+// also gets new VMs: only a module that reads the data again reveals that it depends on it.
+func (p *pools) of(view *change.View) *js.Pool {
+	if view == nil {
+		return p.stable.Load()
+	}
+	began, mode := view.Group()
+	if mode == change.Baseline && !view.ChangesData() {
+		return p.stable.Load()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.candidate.Equal(began) {
+		p.closeGroups()
+		if p.candidate = began; view.ChangesData() && mode != change.InReplay {
+			p.stable.Swap(p.newPool()).Close() // or the old values would return after a promotion
+		}
+	}
+	if p.groups[mode] == nil {
+		p.groups[mode] = p.newPool()
+	}
+	return p.groups[mode]
+}
+
+// newPool returns a pool that keeps no idle VMs if p is closed. p.mu must be held.
+func (p *pools) newPool() *js.Pool {
+	pool := p.create()
+	if p.closed {
+		pool.Close()
+	}
+	return pool
+}
+
+func (p *pools) closeGroups() {
+	for _, pool := range p.groups {
+		pool.Close()
+	}
+	clear(p.groups)
+}
+
+// close releases the idle VMs. Requests in flight can still borrow VMs.
+func (p *pools) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+	p.stable.Load().Close()
+	p.closeGroups()
+}
