@@ -77,6 +77,7 @@ func TestChartDefaults(t *testing.T) {
 
 	t.Log("data and secrets survive helm uninstall, and all pods get new addresses at once")
 	k.uninstall()
+	wantError(t, k.helm("replicas=1"), "previous number of replicas")
 	k.deploy()
 	k.awaitSame(id, 3)
 	g.cli("route", "create", "again", "paths=/again", "methods=GET", "modules=hello")

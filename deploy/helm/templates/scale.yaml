@@ -16,6 +16,20 @@
 {{- end }}
 {{- end }}
 
+{{- /* Installing again: the pods of all remaining volumes may still count for the quorum. */}}
+{{- if not $before }}
+{{- $surplus := list }}
+{{- range untilStep $after 5 1 }}
+{{- $claim := printf "data-%s-%d" $name . }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
+{{- $surplus = append $surplus $claim }}
+{{- end }}
+{{- end }}
+{{- with $surplus }}
+{{- fail (printf "replicas: an earlier installation has left the volumes of more pods, which may still count for the quorum. Install with the previous number of replicas, then scale down. If you had already scaled down, run: kubectl --namespace %s delete pvc %s" $.Release.Namespace (join " " .)) }}
+{{- end }}
+{{- end }}
+
 {{- /* Scaling down: the pods leave the cluster before they stop, or they would still count for the quorum. */}}
 {{- if gt $before $after }}
 apiVersion: batch/v1
