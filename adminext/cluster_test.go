@@ -176,6 +176,9 @@ func TestNext(t *testing.T) {
 			"no quorum: 1 of 3 voters are reachable, and 2 are required for writes: start the others or fix the network",
 			"three (10.0.0.3:7373) does not respond", "three (10.0.0.3:7373) does not respond",
 		}},
+		"a peer has a leader": {with(func(s *adminext.Status) {
+			s.Leader, s.Members = "", []adminext.Member{member(adminext.Member{ID: "b", Reachable: true, Problem: "it follows the leader c"}), gone}
+		}), []string{"b: it follows the leader c", "three (10.0.0.3:7373) does not respond"}},
 		"joining": {with(func(s *adminext.Status) {
 			s.Leader, s.Joining = "", "this node is not part of a cluster yet: 10.0.0.9:7373: refused"
 		}), []string{"this node is not part of a cluster yet: 10.0.0.9:7373: refused"}},

@@ -3,6 +3,7 @@ package adminext
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
@@ -98,7 +99,8 @@ func memberSteps(s Status) []string {
 		}
 	}
 	todo = append(todo, incompatibleSteps(s)...)
-	if s.Leader == "" && voters > 0 && moved(s) == "" && !anyApart(s) {
+	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool { return strings.HasPrefix(m.Problem, "it follows the leader ") })
+	if s.Leader == "" && voters > 0 && moved(s) == "" && !anyApart(s) && !peerHasLeader {
 		if quorum := voters/2 + 1; reachable < quorum {
 			add("no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes", reachable, voters, quorum)
 		} else {

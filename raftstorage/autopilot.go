@@ -161,8 +161,11 @@ func (a *autopilot) voterTarget() int {
 
 // promote promotes or demotes at most one server.
 func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
-	if id := demotion(candidates); id != "" {
-		return a.demote(id)
+	edge := demotion(candidates)
+	if edge != "" {
+		if err := a.demote(ctx, edge); !errors.Is(err, errVoteNeeded) {
+			return err
+		}
 	}
 	target, level := a.voterTarget(), a.usedLevel()
 	voters, servers := countVoters(candidates), a.servers()
@@ -172,6 +175,9 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 		}
 	}
 	next, problems := promotion(candidates, target, level, a.timing.steady)
+	if edge != "" {
+		problems[edge] = errVoteNeeded.Error()
+	}
 	maps.Copy(problems, apartFrom(candidates, a.id()))
 	for _, server := range servers {
 		a.contacts.edit(string(server.ID), func(c *contact) { c.problem = problems[string(server.ID)] })
@@ -195,14 +201,19 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	return nil
 }
 
+var errVoteNeeded = errors.New("it has the role edge, but remains a voter until the other voters have a quorum without it")
+
 // demote makes server id a non-voter. It is used for voters that are configured never to vote (Cluster.Edge). If id is
 // this leader, demote transfers leadership instead, and the next leader performs the demotion.
-func (a *autopilot) demote(id string) error {
-	if id == string(a.id()) {
-		return a.handOver("")
-	}
+func (a *autopilot) demote(ctx context.Context, id string) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()
+	if a.mayRemove(ctx, a.servers(), raft.Server{ID: raft.ServerID(id), Suffrage: raft.Voter}, false) != nil {
+		return errVoteNeeded
+	}
+	if id == string(a.id()) {
+		return a.handOver(ctx, "")
+	}
 	r := a.raftNow()
 	if r == nil {
 		return nil
@@ -242,7 +253,7 @@ func (a *autopilot) reachFrom(ctx context.Context, from raft.Server, in reachReq
 }
 
 // reached asks every voter to connect to the given server at its configured address. It returns a description of the
-// first failure, or "" if all succeed.
+// first failure, or "" if all succeed. Voters that are down are skipped, because a new voter is then needed most.
 func (a *autopilot) reached(ctx context.Context, servers []raft.Server, id string, candidates []candidate) string {
 	target, ok := findServer(servers, id)
 	if !ok {
@@ -253,7 +264,7 @@ func (a *autopilot) reached(ctx context.Context, servers []raft.Server, id strin
 	problems := make([]string, len(candidates))
 	var wg sync.WaitGroup
 	for i, c := range candidates {
-		if !c.voter {
+		if !c.voter || !a.contacts.of(c.id).silent.IsZero() {
 			continue
 		}
 		voter, _ := findServer(servers, c.id)

@@ -30,7 +30,7 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in removal
 		return nil, err
 	}
 	if server.ID == a.id() {
-		if err := a.handOver(""); err != nil {
+		if err := a.handOver(ctx, ""); err != nil {
 			return nil, err
 		}
 		return nil, notLeader() // the caller retries with the new leader, which removes this server
@@ -61,41 +61,41 @@ func (a *autopilot) mayRemove(ctx context.Context, servers []raft.Server, server
 	}
 	healthy := 0
 	infos, errs := a.askMembers(ctx, voters)
-	var silent []string
+	var faulty []string
 	for i, voter := range voters {
 		switch {
 		case voter.ID == server.ID:
-		case errs[i] == nil && infos[i].Replaced == "":
+		case errs[i] == nil && infos[i].storesEntries():
 			healthy++
 		default:
-			silent = append(silent, string(voter.ID))
+			faulty = append(faulty, string(voter.ID))
 		}
 	}
 	if remaining := len(voters) - 1; healthy < quorum(remaining) {
-		return resource.Errorf(resource.Conflict, "without server %s, %d of %d voters would be reachable (not %s), and quorum is %d: "+
-			"bring them back, remove an unreachable one first, or use force", server.ID, healthy, remaining, strings.Join(silent, ", "), quorum(remaining))
+		return resource.Errorf(resource.Conflict, "without server %s, %d of %d voters would be reachable and able to write (not %s), and quorum is %d: "+
+			"bring them back, remove one of them first, or use force", server.ID, healthy, remaining, strings.Join(faulty, ", "), quorum(remaining))
 	}
 	return nil
 }
 
 // serveTransfer transfers leadership.
-func (a *autopilot) serveTransfer(_ context.Context, _ peer.Identity, in removal) (any, error) {
+func (a *autopilot) serveTransfer(ctx context.Context, _ peer.Identity, in removal) (any, error) {
 	if !a.leads() {
 		return nil, notLeader()
 	}
-	return struct{}{}, a.handOver(in.ID)
+	return struct{}{}, a.handOver(ctx, in.ID)
 }
 
-// handOver transfers leadership to the server with the given ID or name. An empty string selects the most up-to-date
+// handOver transfers leadership to the server with the given ID or name. An empty string selects a healthy
 // voter. handOver returns when the transfer completes or times out.
-func (a *autopilot) handOver(to string) error {
+func (a *autopilot) handOver(ctx context.Context, to string) error {
 	r := a.raftNow()
 	if r == nil {
 		return notLeader()
 	}
 	var future raft.Future
 	if to == "" {
-		future = r.LeadershipTransfer()
+		future = a.running().transferToAny(ctx)
 	} else {
 		server, err := a.findMember(a.servers(), to)
 		switch {

@@ -41,6 +41,15 @@ type nodeInfo struct {
 	Problems      map[string]string `json:"problems,omitempty"` // by server ID; set only by the leader
 }
 
+// storesEntries reports whether the server can append to its log, and so count toward a quorum.
+func (g nodeInfo) storesEntries() bool { return g.Replaced == "" && g.Storage == "" }
+
+// hasLiveLeader reports whether the server leads, or has heard from its leader within the last second. A follower keeps
+// naming a stopped leader for longer than that.
+func (g nodeInfo) hasLiveLeader() bool {
+	return g.Leader != "" && g.Contact >= 0 && g.Contact < time.Second.Milliseconds()
+}
+
 // serveHello returns this server's identity and status.
 func (ms *membership) serveHello(_ context.Context, _ peer.Identity, _ *http.Request) (any, error) {
 	return ms.nodeInfo(), nil

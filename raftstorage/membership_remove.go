@@ -25,7 +25,17 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*ms.timing.change, errors.New("timed out"))
 	defer cancel()
-	return ms.callLeader(ctx, "remove", removal{id, force}, nil)
+	// On the leader, the call ignores ctx while raft waits to commit the change, which full disks can delay indefinitely.
+	done := make(chan error, 1)
+	go func() { done <- ms.callLeader(ctx, "remove", removal{id, force}, nil) }()
+	select {
+	case err := <-done:
+		if err == nil || ctx.Err() == nil {
+			return err
+		}
+	case <-ctx.Done():
+	}
+	return resource.Errorf(resource.OutcomeUnknown, "the removal of server %s was not confirmed in time, but may still happen: see cluster status", id)
 }
 
 // serveRemoved handles the leader's notice that this server was removed. It only triggers an immediate status report;

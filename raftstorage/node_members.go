@@ -41,6 +41,9 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	for i, server := range servers {
 		members[i] = describe(server, records[string(server.ID)], infos[i], errs[i], leader)
 		members[i].Self = server.ID == s.id()
+		if l, _ := s.leading.get(); !l.known() && leader.ID == "" && errs[i] == nil && infos[i].hasLiveLeader() {
+			members[i].Problem = "it follows the leader " + infos[i].Leader + ", which this node cannot reach: fix the network, and do not recover"
+		}
 		if members[i].Address = s.membership.whereIs(server); server.ID == s.id() {
 			members[i].Address = s.membership.advertised()
 		}
@@ -83,8 +86,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	return s.membership.leave(ctx)
 }
 
-// Transfer transfers leadership to the member with the given ID or name. An empty string selects the most up-to-date
-// voter.
+// Transfer transfers leadership to the member with the given ID or name. An empty string selects a healthy voter.
 func (n *Node) Transfer(ctx context.Context, to string) error {
 	s, err := n.current()
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
@@ -86,13 +87,50 @@ func (m *raftNode) stepDown(ctx context.Context) error {
 	m.transferring.Store(true)
 	defer m.transferring.Store(false)
 	given := make(chan error, 1)
-	go func() { given <- m.raft.LeadershipTransfer().Error() }() // bounded by the election timeout
+	go func() { given <- m.transferToAny(ctx).Error() }() // bounded by the election timeout
 	select {
 	case err := <-given:
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// transferToAny starts a leadership transfer to a healthy voter. Raft's own choice is only the fallback: it compares
+// log positions, so in an idle cluster it may choose a voter that is down.
+func (m *raftNode) transferToAny(ctx context.Context) raft.Future {
+	if next, found := m.successor(ctx); found {
+		return m.raft.LeadershipTransferToServer(next.ID, next.Address)
+	}
+	return m.raft.LeadershipTransfer()
+}
+
+// successorWait bounds the search for a successor, and leaves most of transferTime for the transfer.
+const successorWait = 500 * time.Millisecond
+
+// successor returns the first other voter to report that it has all committed entries and can lead.
+func (m *raftNode) successor(ctx context.Context) (next raft.Server, found bool) {
+	ctx, cancel := context.WithTimeout(ctx, successorWait)
+	defer cancel()
+	ms, voters, committed := m.s.membership, votersOf(m.servers()), m.raft.CommitIndex()
+	healthy := make(chan raft.Server, len(voters))
+	var wg sync.WaitGroup
+	for _, voter := range voters {
+		if voter.ID == m.s.id() {
+			continue
+		}
+		wg.Go(func() {
+			g, err := ms.ask(ctx, ms.whereIs(voter))
+			if err == nil && g.ID == string(voter.ID) && g.Leader == string(m.s.id()) && g.storesEntries() && !g.Edge && g.Last >= committed {
+				healthy <- voter
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	close(healthy)
+	next, found = <-healthy
+	return next, found
 }
 
 // unlessStopping runs f, which submits work to raft. During shutdown it skips f and returns false, because raft never

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
+	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
 // Recover makes this node the only voter of a new cluster, after quorum is permanently lost. It fails with the code
@@ -63,18 +64,30 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 	return nil
 }
 
-// checkNoLeader returns an error if a quorum of voters responds, as they will elect a leader.
+// checkNoLeader returns an error if any member has a leader, or if a quorum of voters is running and can elect one.
 func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error {
 	voters := votersOf(servers)
-	infos, errs := s.membership.askMembers(ctx, voters)
-	alive := 0
+	infos, errs := s.membership.askMembers(ctx, servers)
+	alive, rejecting, mismatch := 0, 0, ""
 	for i, g := range infos {
-		if errs[i] == nil && g.Replaced == "" && !g.Removed {
+		active := errs[i] == nil && g.Replaced == "" && !g.Removed
+		switch why := peer.Refusal(errs[i]); {
+		case active && g.hasLiveLeader():
+			return resource.Errorf(resource.Conflict, "server %s follows the leader %s, so the cluster has quorum: fix this node's connection to it", g.ID, g.Leader)
+		case servers[i].Suffrage != raft.Voter:
+		case active:
 			alive++
+		case why != "":
+			rejecting++
+			mismatch = fmt.Sprintf("server %s: %s", servers[i].ID, why)
 		}
 	}
 	if len(voters) > 0 && alive >= quorum(len(voters)) {
 		return resource.Errorf(resource.Conflict, "%d of %d voters are reachable: they have quorum and will elect a leader", alive, len(voters))
+	}
+	if alive+rejecting >= quorum(len(voters)) {
+		return resource.Errorf(resource.Conflict, "a quorum of voters is running, but cannot connect to this node; %s: "+
+			"fix the configuration, or remove this node's cluster block to recover anyway", mismatch)
 	}
 	return nil
 }
