@@ -62,6 +62,22 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 // checkElements throws if the receiver has too many elements.
 func (vm *VM) checkElements(name string, call *goja.FunctionCall) { vm.capLength(name, call.This) }
 
+// keepTies wraps the comparator of a sort. goja reads the result -0, as from -1 * (a - b), as "less", which would
+// reverse equal elements.
+func (vm *VM) keepTies(_ string, call *goja.FunctionCall) {
+	if _, ok := goja.AssertFunction(call.Argument(0)); !ok {
+		return
+	}
+	if compare, ok := call.Argument(0).Export().(func(goja.FunctionCall) goja.Value); ok {
+		call.Arguments = []goja.Value{vm.rt.ToValue(func(pair goja.FunctionCall) goja.Value {
+			if order := compare(pair).ToNumber(); order.ToBoolean() {
+				return order
+			}
+			return vm.rt.ToValue(0)
+		})}
+	}
+}
+
 // checkRaw throws if the template passed to String.raw has too many parts.
 func (vm *VM) checkRaw(name string, call *goja.FunctionCall) {
 	if template, ok := call.Argument(0).(*goja.Object); ok {

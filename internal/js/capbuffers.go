@@ -79,6 +79,8 @@ func (vm *VM) capTypedArrays(one *goja.Object) {
 	describe := native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	length := native(describe(goja.FunctionCall{Arguments: []goja.Value{common, vm.rt.ToValue("length")}}).(*goja.Object).Get("get"))
 	_ = vm.capJoin(common, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
+	_ = vm.limit(common, "sort", vm.keepTies)
+	_ = vm.limit(common, "toSorted", vm.keepTies)
 	_ = vm.limit(one.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
 		if s, ok := call.Argument(0).(goja.String); ok { // goja cannot create a typed array from a primitive string
 			call.Arguments = append([]goja.Value{s.ToObject(vm.rt)}, call.Arguments[1:]...)

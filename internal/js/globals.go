@@ -1,6 +1,7 @@
 package js
 
 import (
+	"math"
 	"os"
 	"slices"
 	"sync"
@@ -24,6 +25,7 @@ func init() {
 		{"Iterator", newIterator},
 		{"Symbol", newSymbol},
 		{"JSON", newJSON},
+		{"Math", newMath},
 		{"BigInt", newBigInt},
 		{"Intl", newIntl},
 		{"WeakRef", newWeakRef},
@@ -124,6 +126,20 @@ func newJSON(vm *VM) goja.Value {
 	obj := vm.builtin("JSON")
 	_ = obj.DefineDataProperty("parse", vm.newJSONParse(), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	_ = obj.DefineDataProperty("stringify", vm.newJSONStringify(), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+	return obj
+}
+
+// newMath returns Math with a log10 that is exact for powers of ten, on which code that counts digits relies.
+func newMath(vm *VM) goja.Value {
+	obj := vm.builtin("Math")
+	_ = vm.method(obj, "log10", 1, func(call goja.FunctionCall) goja.Value {
+		x := call.Argument(0).ToFloat()
+		log := math.Log10(x)
+		if n := math.Round(log); math.Pow10(int(n)) == x {
+			log = n
+		}
+		return vm.rt.ToValue(log)
+	})
 	return obj
 }
 

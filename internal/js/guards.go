@@ -70,7 +70,11 @@ var builtinLimits = map[string][]builtinLimit{
 		},
 		checked((*VM).checkKeys, "keys"),
 		checked((*VM).checkConcat, "concat"),
-		checked((*VM).checkElements, "fill", "map", "sort", "toSorted", "toReversed", "toSpliced", "with"),
+		checked((*VM).checkElements, "fill", "map", "toReversed", "toSpliced", "with"),
+		checked(func(vm *VM, name string, call *goja.FunctionCall) {
+			vm.checkElements(name, call)
+			vm.keepTies(name, call)
+		}, "sort", "toSorted"),
 		// Check the length only for array-like objects. On a huge sparse array, these methods can be interrupted,
 		// because reading a missing element calls lazyBuiltins.Get.
 		checked(func(vm *VM, name string, call *goja.FunctionCall) {

@@ -14,6 +14,7 @@ func TestStrictMode(t *testing.T) {
 		"plain script":       {"sloppy", []Source{ts("function requestHandler() { return " + strictness + " }")}},
 		"with the directive": {"strict", []Source{ts(`"use strict"; function requestHandler() { return ` + strictness + " }")}},
 		"CommonJS":           {"sloppy", []Source{ts("exports.requestHandler = () => " + strictness)}},
+		"async generator":    {"sloppy", []Source{ts("async function* g() { return " + strictness + " }; exports.requestHandler = async () => (await g().next()).value")}},
 		"CommonJS, with digits in names": {"sloppy,strict", []Source{
 			ts(`import { modes } from "./a1"; export const requestHandler = () => modes.join()`),
 			script("a1", `exports.modes = [`+strictness+`, require("./b2")]`),

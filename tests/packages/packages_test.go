@@ -133,6 +133,12 @@ func run(t *testing.T, engine *js.Engine, file string) (pair [2]any, err error) 
 	if !ok {
 		return pair, errors.New("no package is imported")
 	}
+	return runBundle(t, engine, bundle)
+}
+
+// runBundle is like run, for code without imports.
+func runBundle(t *testing.T, engine *js.Engine, bundle []byte) (pair [2]any, err error) {
+	t.Helper()
 	program, err := engine.Compile(t.Context(), []js.Source{{Name: "test", Lang: js.JavaScript, Code: bundle}}, limits)
 	if err != nil {
 		return pair, err

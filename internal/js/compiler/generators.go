@@ -4,7 +4,9 @@ import (
 	"strings"
 
 	"github.com/dop251/goja/ast"
+	"github.com/dop251/goja/parser"
 	jstoken "github.com/dop251/goja/token"
+	"github.com/dop251/goja/unistring"
 )
 
 // correctAsyncGenerators works around a bug in the helpers with which esbuild implements async generators. After a call
@@ -17,6 +19,8 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 	equal := func(a, b ast.Expression) ast.Expression {
 		return &ast.BinaryExpression{Operator: jstoken.STRICT_EQUAL, Left: a, Right: b, Comparison: true}
 	}
+	awaits := map[unistring.String]unistring.String{} // the name of __await for each copy of __asyncGenerator
+	var await unistring.String
 	var helper *ast.Binding
 	var method ast.Expression // k in the latest "it[k] = …"
 	walk(program, func(node any) {
@@ -25,6 +29,10 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 			if id, ok := n.Target.(*ast.Identifier); ok && n.Initializer != nil &&
 				(strings.HasPrefix(id.Name.String(), "__asyncGenerator") || strings.HasPrefix(id.Name.String(), "__yieldStar")) {
 				helper, method = n, nil
+			}
+		case *ast.BinaryExpression:
+			if id, ok := n.Right.(*ast.Identifier); ok && n.Operator == jstoken.INSTANCEOF {
+				await = id.Name
 			}
 		case *ast.AssignExpression:
 			if target, ok := n.Left.(*ast.BracketExpression); ok {
@@ -45,7 +53,65 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 			if value, ok := n.ArgumentList[1].(*ast.ConditionalExpression); ok && how != nil {
 				delegated := equal(value.Test, &ast.NumberLiteral{Idx: n.LeftParenthesis, Value: int64(1)})
 				how.Test = &ast.BinaryExpression{Operator: jstoken.LOGICAL_AND, Left: how.Test, Right: delegated}
+				awaits[helper.Target.(*ast.Identifier).Name] = await
 			}
 		}
 	})
+	correctGeneratorBodies(program, awaits)
+}
+
+// correctGeneratorBodies corrects the functions that esbuild passes to __asyncGenerator. A return statement must await
+// its value before catch and finally blocks run, and the body of a method must be able to use super.
+func correctGeneratorBodies(program *ast.Program, awaits map[unistring.String]unistring.String) {
+	methods, bodies := map[ast.Node]bool{}, map[ast.Node]unistring.String{}
+	var functions []ast.Node
+	enclosing := func(n ast.Node) ast.Node {
+		for len(functions) > 1 && !spanOf(functions[len(functions)-1]).has(n.Idx0()) {
+			functions = functions[:len(functions)-1]
+		}
+		return functions[len(functions)-1]
+	}
+	var withSuper []*ast.Expression
+	walk(program, func(node any) {
+		switch n := node.(type) {
+		case *ast.MethodDefinition:
+			methods[n.Body] = true
+		case *ast.PropertyKeyed:
+			if n.Kind == ast.PropertyKindMethod {
+				methods[n.Value] = true
+			}
+		case *ast.FunctionLiteral:
+			functions = append(functions, n)
+		case *ast.ArrowFunctionLiteral:
+			if block, ok := n.Body.(*ast.BlockStatement); ok {
+				functions = append(functions, block)
+			}
+		case *ast.CallExpression:
+			if id, ok := n.Callee.(*ast.Identifier); ok && awaits[id.Name] != "" && len(n.ArgumentList) == 3 {
+				if body, ok := n.ArgumentList[2].(*ast.FunctionLiteral); ok && body.Generator {
+					if bodies[body] = awaits[id.Name]; methods[enclosing(n)] && strings.Contains(body.Source, "super") {
+						withSuper = append(withSuper, &n.ArgumentList[2])
+					}
+				}
+			}
+		case *ast.ReturnStatement:
+			if await := bodies[enclosing(n)]; await != "" && n.Argument != nil {
+				n.Argument = &ast.YieldExpression{Yield: n.Return, Argument: &ast.NewExpression{
+					New: n.Return, Callee: &ast.Identifier{Idx: n.Return, Name: await}, ArgumentList: []ast.Expression{n.Argument},
+				}}
+			}
+		}
+	})
+	for _, body := range withSuper {
+		*body = asMethod(*body)
+	}
+}
+
+// asMethod turns a function into a method whose super forwards to that of the surrounding code.
+func asMethod(function ast.Expression) ast.Expression {
+	const code = `({ body() {}, __proto__: new globalThis.Proxy({}, { get: (_, k) => super[k], set: (_, k, v) => (super[k] = v, true) }) }).body`
+	program, _ := parser.ParseFile(nil, "", code, 0) // the code is valid
+	method := program.Body[0].(*ast.ExpressionStatement).Expression.(*ast.DotExpression)
+	method.Left.(*ast.ObjectLiteral).Value[0].(*ast.PropertyKeyed).Value = function
+	return method
 }

@@ -134,7 +134,7 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 	}
 	isShared := func(b *ast.Binding) bool {
 		id, ok := b.Target.(*ast.Identifier)
-		return ok && words[id.Name.String()]
+		return ok && (words[id.Name.String()] || strings.HasPrefix(id.Name.String(), "__await")) // correctGeneratorBodies adds uses
 	}
 	for _, d := range fn.DeclarationList {
 		var own []*ast.Binding
