@@ -140,6 +140,9 @@ func TestTargetsArriveAsSent(t *testing.T) {
 	for _, first := range []string{"plain", "module", "stripped", "site", "moved"} {
 		prefix := map[string]string{"moved": "/v2"}[first]
 		c := dial(t, g.Site)
+		if got := c.get(t, "GET", "/"+first+"/a%2Fb|{é"); got != prefix+"/"+first+"/a%2Fb%7C%7B%C3%A9" {
+			t.Errorf("a path with characters that need escaping arrives as %s", got)
+		}
 		for range 300 {
 			target := randomTarget(r, first)
 			if got := c.get(t, "GET", target); got != prefix+target {

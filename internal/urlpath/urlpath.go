@@ -5,6 +5,8 @@ package urlpath
 import (
 	"net/url"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // Normal is the path of a URL in the form in which paths and patterns are compared: decoded, except
@@ -86,6 +88,10 @@ func unhex(c byte) byte {
 
 // Set gives a URL an escaped path. Each character is sent as it is written there, if it may be.
 func Set(u *url.URL, escaped string) { u.Path, u.RawPath = decode(escaped), escaped }
+
+// Valid escapes the characters that clients send in paths although RFC 3986 forbids them, such as |. If a path has one,
+// net/url discards all of its escapes, which turns %2F into a slash.
+func Valid(escaped string) string { return text.PercentEncode(escaped, "\"#<>?\\^`{|}") }
 
 // Param is a parameter of a route's pattern, with its unescaped value.
 type Param struct{ Name, Value string }

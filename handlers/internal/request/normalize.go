@@ -60,14 +60,20 @@ func setUpgrade(r *http.Request) {
 
 var offersHTTP = regexp.MustCompile(`(?i)(^|[,\s])(h2c?|http|tls)\b`)
 
-// RestoreEscapes restores the client's percent-encoding in a path that Caddy's rewrite directive has decoded.
+// RestoreEscapes restores the client's percent-encoding in a path that Caddy's rewrite directive has decoded, or that
+// net/url would decode.
 func RestoreEscapes(r *http.Request) {
 	if r.URL.RawPath != "" {
+		if strings.Contains(r.URL.RawPath, "%") {
+			r.URL.RawPath = urlpath.Valid(r.URL.RawPath)
+		}
 		return
 	}
 	original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request)
 	if ok && original.URL.RawPath != "" {
-		urlpath.Set(r.URL, urlpath.Respell(original.URL, r.URL.Path))
+		sent := *original.URL
+		sent.RawPath = urlpath.Valid(sent.RawPath)
+		urlpath.Set(r.URL, urlpath.Respell(&sent, r.URL.Path))
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 // Explain matches a request as [gateway.Gateway.MatchIn] does, and describes the result. It marks all steps as running,
 // and leaves their conditions to the caller. Without a route, the match is nil.
 func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *explain.Answer) {
+	r.URL.RawPath = urlpath.Valid(r.URL.RawPath) // as the handler does
 	t, host := g.Table(), resource.CanonicalHost(r.Host)
 	scheme := "http"
 	if r.TLS != nil {

@@ -130,6 +130,8 @@ func TestFetch(t *testing.T) {
 		"no URL":                {Code: `await fetch()`, Err: `TypeError: fetch: expected a URL, got undefined`},
 		"too many segments":     {Code: `return fetch(B + "/a".repeat(3000)).catch(e => e.message.split(": ").pop())`, Want: `"its path has more than 2000 segments"`},
 		"a space in Location":   {Code: `const r = await fetch(B + "/away?to=" + B.slice(7) + "/two?a+b"); return [await r.text(), r.url.slice(B.length)]`, Want: `["ab","/two?a%20b"]`},
+		"a lone % in Location":  {Code: `const r = await fetch(B + "/away?to=" + B.slice(7) + "/100%25", { redirect: "manual" }); return [...r.headers].filter(h => /location/.test(h[0])).map(h => h[1].slice(B.length))`, Want: `["/100%"]`},
+		"%2F and | in Location": {Code: `const r = await fetch(B + "/away?to=" + B.slice(7) + "/a%252Fb|{%25"); return r.url.slice(B.length)`, Want: `"/a%2Fb%7C%7B%25"`},
 		"another scheme":        {Code: `await fetch("file:///etc/passwd")`, Err: `TypeError: fetch: invalid URL "file:///etc/passwd": expected one that begins with http:// or https://`},
 		"no host":               {Code: `await fetch("http://")`, Err: `TypeError: fetch: invalid URL "http://": expected an absolute one that begins with http:// or https://`},
 		"a bad method":          {Code: `await fetch(B, { method: "a b" })`, Err: `TypeError: fetch: "a b" is not a method`},

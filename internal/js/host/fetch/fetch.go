@@ -91,7 +91,7 @@ var errRedirect = errors.New("the response is a redirect, and redirect is \"erro
 func New(opts Options) *Client {
 	c := &Client{}
 	c.rules.Store(c.newRules(opts))
-	now := current{c}
+	now := lenientLocation{current{c}}
 	c.follow = http.Client{Transport: now, CheckRedirect: redirected}
 	c.manual = http.Client{Transport: now, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	c.reject = http.Client{Transport: now, CheckRedirect: func(*http.Request, []*http.Request) error { return errRedirect }}
@@ -216,6 +216,10 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 			return nil
 		}
 		return err
+	}
+	if sent, ok := resp.Header[sentLocation]; ok {
+		resp.Header["Location"] = sent
+		delete(resp.Header, sentLocation)
 	}
 	x.resp, x.took = resp, time.Since(begin)
 	if resp.StatusCode == http.StatusSwitchingProtocols {

@@ -9,6 +9,21 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
+// lenientLocation escapes the Location of a redirect for net/http, which parses it even if it does not follow it. The
+// original stays under the key sentLocation until exchange.do restores it.
+type lenientLocation struct{ http.RoundTripper }
+
+const sentLocation = ":location"
+
+func (t lenientLocation) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.RoundTripper.RoundTrip(r)
+	if err == nil && resp.StatusCode/100 == 3 && strings.Contains(resp.Header.Get("Location"), "%") {
+		resp.Header[sentLocation] = resp.Header["Location"]
+		resp.Header.Set("Location", escapeReference(resp.Header.Get("Location")))
+	}
+	return resp, err
+}
+
 // redirected prepares the next request of a redirect according to https://fetch.spec.whatwg.org/#http-redirect-fetch.
 // The default behavior of net/http differs from that standard: it changes the method in more cases, sends credentials
 // to other ports, and puts the whole URL in Referer.

@@ -9,6 +9,7 @@ import (
 	whatwg "github.com/nlnwa/whatwg-url/url"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
 var (
@@ -32,19 +33,24 @@ func parseURL(raw string) (*url.URL, error) {
 	if s := parsed.Scheme(); s != "http" && s != "https" {
 		return nil, errScheme
 	}
-	rest, fragment, hasFragment := strings.Cut(parsed.Href(false), "#")
+	u, err := url.Parse(escapeReference(parsed.Href(false)))
+	if err != nil {
+		return nil, errNoURL
+	}
+	return u, nil
+}
+
+// escapeReference prepares a URL, which may be relative, for net/url. It leaves the query unchanged.
+func escapeReference(reference string) string {
+	rest, fragment, hasFragment := strings.Cut(reference, "#")
 	href, query, hasQuery := strings.Cut(rest, "?")
-	if href = escapeStrict(href); hasQuery {
+	if href = urlpath.Valid(escapeStrict(href)); hasQuery {
 		href += "?" + query
 	}
 	if hasFragment {
 		href += "#" + escapeStrict(fragment)
 	}
-	u, err := url.Parse(href)
-	if err != nil {
-		return nil, errNoURL
-	}
-	return u, nil
+	return href
 }
 
 // escapeStrict percent-encodes the characters that net/url mishandles. net/url rejects a lone %. If a path contains |
