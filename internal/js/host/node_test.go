@@ -45,6 +45,7 @@ func TestNodeEvents(t *testing.T) {
 		"error":        {Code: `new EventEmitter().emit("error", new Error("oh"))`, Err: `Error: oh`},
 		"inherited":    {Code: `class A extends EventEmitter { #x = 1; x() { return this.#x } } function B() { EventEmitter.call(this) } Object.setPrototypeOf(B.prototype, EventEmitter.prototype); const b = new B(); let n = 0; b.on("x", () => n++); b.emit("x"); return [new A().x(), n, new A() instanceof EventEmitter]`, Want: `[1,1,true]`},
 		"once":         {Code: `const e = new EventEmitter(); queueMicrotask(() => e.emit("a", 1, 2)); return once(e, "a")`, Want: `[1,2]`},
+		"a target":     {Code: `return once({ addEventListener: (name, f) => f(name), removeEventListener() {} }, "a")`, Want: `["a"]`},
 		"aborted":      {Code: `const e = new EventEmitter(), signal = { addEventListener: (_, f) => setTimeout(f), removeEventListener() {} }; return once(e, "a", { signal }).catch((x) => [x.name, e.eventNames()])`, Want: `["AbortError",[]]`},
 		"required":     {Code: `const E = require("events"); return [E === EventEmitter, typeof new E().on, E.EventEmitter === E]`, Want: `[true,"function",true]`},
 		"no listener":  {Code: `new EventEmitter().on("a")`, Err: `TypeError: events: expected a function as listener, got undefined`},

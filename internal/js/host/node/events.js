@@ -72,9 +72,10 @@
 	EventEmitter.EventEmitter = EventEmitter;
 	// once waits for an event of an emitter, or for its error.
 	EventEmitter.once = (emitter, name, { signal } = {}) => new Promise((resolve, reject) => {
+		const [on, off] = emitter.once ? ["once", "removeListener"] : ["addEventListener", "removeEventListener"];
 		const stop = () => {
-			emitter.removeListener(name, done);
-			emitter.removeListener("error", fail);
+			emitter[off](name, done);
+			emitter[off]("error", fail);
 			signal?.removeEventListener("abort", abort);
 		};
 		const done = (...args) => { stop(); resolve(args); };
@@ -82,8 +83,8 @@
 		const abort = () => fail(Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" }));
 		if (signal?.aborted) return abort();
 		signal?.addEventListener("abort", abort);
-		emitter.once(name, done);
-		if (name !== "error") emitter.once("error", fail);
+		emitter[on](name, done);
+		if (name !== "error") emitter.once?.("error", fail);
 	});
 	return EventEmitter;
 })

@@ -33,7 +33,7 @@ declare module "events" {
 	class EventEmitter {
 		static EventEmitter: typeof EventEmitter;
 		static defaultMaxListeners: number;
-		static once(emitter: EventEmitter, name: string | symbol): Promise<any[]>;
+		static once(emitter: EventEmitter | EventTarget, name: string | symbol, options?: { signal?: AbortSignal }): Promise<any[]>;
 		on(name: string | symbol, listener: Listener): this;
 		addListener(name: string | symbol, listener: Listener): this;
 		once(name: string | symbol, listener: Listener): this;
