@@ -52,6 +52,9 @@ func (l *RateLimit) Lint(where policy.LintContext) (warnings []string) {
 	if name := ephemeral.FindString(options.ExpandShorthands(l.By)); name != "" {
 		warnings = append(warnings, fmt.Sprintf("does not limit clients, because %s changes with each connection: write {client_ip}", name))
 	}
+	if strings.Contains(l.By, "{"+userID+"}") && strings.Contains(l.By, "{http.auth.user.plan}") && l.Period != "" {
+		warnings = append(warnings, "forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
+	}
 	for _, plan := range slices.Sorted(maps.Keys(l.Plans)) {
 		if plan == "" || strings.ContainsAny(plan, "*,") {
 			warnings = append(warnings, fmt.Sprintf("compares plans with %q literally: list each plan; limit applies to all others", plan))
