@@ -1,6 +1,9 @@
 package tests
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -49,6 +52,10 @@ func TestLLMReferences(t *testing.T) {
 	route := llmRoute()
 	route["use"] = []fields{with("llm", fields{}), with("key-auth", fields{})}
 	g.put("route", "llm", route)
+	var items strings.Builder
+	for i := range 1100 {
+		fmt.Fprintf(&items, `{"id":"%020d"},`, i)
+	}
 	for i, c := range []struct{ reply, reference string }{
 		{`{"id":"ID","object":"response"}`, `"previous_response_id":"ID"`},
 		{`data: {"response":{"id":"ID","object":"response"}}`, `"previous_response_id":null,"previous_response_id":"ID"`},
@@ -58,21 +65,70 @@ func TestLLMReferences(t *testing.T) {
 		{`data: {"item":{"container_id":"ID"}}`, `"tools":[{"environment":{"container_id":"ID"}}]`},
 		{`{"output":[{"result":"` + strings.Repeat("A", 1e5) + `"},{"id":"ID"}]}`, `"input":[{"id":"ID"}]`},
 		{`{"id":"ID","object":"response.compaction"}`, `"previous_response_id":"ID"`},
+		{`{"id":"ID","object":"response","output":[` + items.String() + `{}]}`, `"previous_response_id":"ID"`},
+		{`{"object":"response","store":false,"output":[{"environment":{"container_id":"ID"}}]}`, `"tools":[{"container":"ID"}]`},
 		{`{"container":{"id":"ID"}}`, `"container":"ID"`},
 		{`data: {"delta":{"container":{"id":"ID"}},"usage":{"output_tokens":1}}`, `"container":{"id":"ID"}`},
 	} {
-		fill := strings.NewReplacer("ID", fmt.Sprint("id", i)).Replace
+		fill := strings.NewReplacer("ID", fmt.Sprint("a-long-unique-id", i)).Replace
 		reference := fill(c.reference)
 		g.wantText("without an owner, "+reference, post("ada", path, reference, "{}"), " 200 ")
 		post("bob", path, `"input":"hello"`, fill(c.reply))
 		g.wantText("ada, "+reference, post("ada", path, reference, "{}"), " 403 ", "another client")
 		g.wantText("bob, "+reference, post("bob", path, reference, "{}"), " 200 ")
+		g.wantText("bob, in the path", post("bob", fill("/v1/conversations/ID/items"), `"items":[]`, "{}"), " 200 ")
+		r := g.call(fill("/v1/conversations/ID/items"), "m", false, "")
+		g.wantText("ada, in the path of a POST", g.do(r).String(), " 403 ", "another client")
+		r.Method, r.Body = http.MethodGet, nil
+		g.wantText("ada, in the path of a GET", g.do(r).String(), " 403 ", "another client")
+	}
+	for id, reply := range map[string]string{
+		"msg_4":                `{"object":"response","output":[{"id":"ID"}]}`,
+		"not-stored-in-json":   `{"object":"response","output":[{"id":"ID"}],"store":false}`,
+		"not-stored-in-stream": `data: {"response":{"object":"response","store":false}}` + "\n\n" + `data: {"item":{"id":"ID"}}`,
+	} {
+		post("bob", path, `"input":"hello"`, strings.ReplaceAll(reply, "ID", id))
+		g.wantText(id, post("ada", path, `"input":[{"id":"`+id+`","content":"hello"}]`, "{}"), " 200 ")
 	}
 	g.put("route", "llm", llmRoute(with("llm", fields{"allow_stored": true})))
-	g.wantText("with allow_stored", post("ada", path, `"previous_response_id":"id0"`, "{}"), " 200 ")
+	g.wantText("with allow_stored", post("ada", path, `"previous_response_id":"a-long-unique-id0"`, "{}"), " 200 ")
 }
 
-// TestLLMEndpoints: free endpoints cost only what they report, and Cohere's chat gets no stream_options.
+// TestLLMOwnersAcrossRoutes: an owner is a consumer, or the subject of an issuer, whichever step has authenticated it.
+func TestLLMOwnersAcrossRoutes(t *testing.T) {
+	t.Parallel()
+	g, post := startScriptedLLM(t)
+	secret := strings.Repeat("s", 32)
+	g.put("secret", "jwt", fields{"data": secret})
+	jwt := func(issuer string) fields {
+		return with("jwt", fields{"secret": "jwt", "issuer": issuer, "audience": "llm"})
+	}
+	for name, guard := range map[string]fields{
+		"one": jwt("one"), "two": jwt("two"), "any": with("auth", fields{"any": []fields{jwt("one"), jwt("two")}}),
+	} {
+		g.put("route", name, fields{"paths": []string{"/" + name + "/responses"}, "service": "main", "use": []fields{guard, with("llm", fields{})}})
+	}
+	send := func(route, issuer, members string) string {
+		r := g.call("/"+route+"/responses", "", false, "")
+		encode := base64.RawURLEncoding.EncodeToString
+		token := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"iss":%q,"sub":"bob","aud":"llm","exp":9999999999}`, issuer))
+		mac := hmac.New(sha256.New, []byte(secret))
+		mac.Write([]byte(token))
+		r.Header.Set("Authorization", "Bearer "+token+"."+encode(mac.Sum(nil)))
+		r.Body = strings.NewReader(`{"model":"m",` + members + `}`)
+		return g.do(r).String()
+	}
+	const reference = `"previous_response_id":"first"`
+	send("one", "one", `"object":"response","id":"first"`)
+	for issuer, want := range map[string]string{"one": " 200 ", "two": " 403 "} {
+		g.wantText("jwt of "+issuer, send(issuer, issuer, reference), want)
+		g.wantText("auth of "+issuer, send("any", issuer, reference), want)
+	}
+	g.wantText("the consumer of that name", post("bob", "/v1/responses", reference, "{}"), " 403 ")
+}
+
+// TestLLMEndpoints: free endpoints cost only what they report, audio and images are not estimated as text,
+// and Cohere's chat gets no stream_options.
 func TestLLMEndpoints(t *testing.T) {
 	t.Parallel()
 	g, post := startScriptedLLM(t)
@@ -81,6 +137,11 @@ func TestLLMEndpoints(t *testing.T) {
 	}
 	post("ada", "/v1/moderations", `"input":"hello"`, `{"usage":{"prompt_tokens":7}}`)
 	g.awaitUsage("ada", map[string]llmtest.Tokens{"m": {Input: 7}})
+	post("ada", "/v1/rerank", `"query":"hello"`, `{"meta":{"tokens":{"input_tokens":100}}}`)
+	for _, path := range []string{"/v1/audio/speech", "/v1/images/generations"} {
+		post("ada", path, `"n":1`, `{}`) // an input of one token
+	}
+	g.awaitUsage("ada", map[string]llmtest.Tokens{"m": {Input: 109}})
 
 	g.put("route", "short", fields{"paths": []string{"/v2/chat"}, "rewrite": chatPath, "service": "main", "use": []fields{with("llm", fields{})}})
 	for path, want := range map[string]bool{"/v1/v2/chat": false, "/v2/chat": true} {

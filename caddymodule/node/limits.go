@@ -18,6 +18,7 @@ func (n *Node) startLimits(ctx context.Context) {
 	if !n.key.Memory {
 		keep = n.Limiter.Keep(filepath.Join(n.key.Dir, "rate-limits"), n.logger)
 	}
+	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedLevel() < state.LevelDeny })
 	mixed := n.mixed()
 	n.Limiter.SetMixed(mixed)
 	if mixed || n.Limiter.LoadedLegacy() {

@@ -36,6 +36,7 @@ type Limiter struct {
 	models   modelNames
 
 	reservations reservations
+	skipOwners   atomic.Pointer[func() bool]
 
 	mu     sync.Mutex
 	others map[string]*other // by name

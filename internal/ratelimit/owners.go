@@ -14,11 +14,20 @@ func ownerKeys(namespace, id, user string) (owned, byUser Key) {
 	return owned, byUser
 }
 
-// AddOwner records that an ID belongs to a user.
-func (l *Limiter) AddOwner(namespace, id, user string) {
-	owned, byUser := ownerKeys(namespace, id, user)
-	for _, key := range []Key{byUser, owned} { // in this order, the user is never locked out in between
-		l.Decide(&Claim{Key: key, Rule: NewRule(MaxLimit, 0, ownerWindow), Mode: Charge, Cost: 1})
+// SkipOwnersWhile makes [Limiter.AddOwner] do nothing as long as older reports that the cluster has nodes without a pool
+// for owners. Those would evict the counters of limits for them.
+func (l *Limiter) SkipOwnersWhile(older func() bool) { l.skipOwners.Store(&older) }
+
+// AddOwner records that some IDs belong to a user.
+func (l *Limiter) AddOwner(namespace, user string, ids []string) {
+	if skip := l.skipOwners.Load(); len(ids) == 0 || skip != nil && (*skip)() {
+		return
+	}
+	for _, id := range ids {
+		owned, byUser := ownerKeys(namespace, id, user)
+		for _, key := range []Key{byUser, owned} { // in this order, the user is never locked out in between
+			l.Decide(&Claim{Key: key, Rule: NewRule(MaxLimit, 0, ownerWindow), Mode: Charge, Cost: 1})
+		}
 	}
 }
 

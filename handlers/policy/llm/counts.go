@@ -23,7 +23,7 @@ type counts struct {
 	tally
 	cacheWrite int // the part of input that Anthropic has written to its cache
 	iterations []iteration
-	ids        []string // of what the provider has stored
+	stored     stored
 
 	final    bool // whether the tally covers all text so far
 	noInput  bool // whether the response says that there was none
@@ -39,7 +39,7 @@ func (c *counts) read(doc gjson.Result) {
 	if err := first(doc, "error", "response.error"); err.IsObject() || err.Str != "" || doc.Get("type").Str == "error" {
 		c.failed = c.streamed == 0
 	}
-	c.readIDs(doc)
+	c.stored.read(doc)
 	for _, api := range readers {
 		if first(doc, api.marks...).Type != gjson.Null {
 			api.read(c, doc)

@@ -102,7 +102,7 @@ func (x *exchange) try(out *http.Request, next caddyhttp.Handler, entry Entry, l
 // reserve runs after the last step, when the user and all budgets are known.
 func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
-		if err := x.checkReferences(gjson.ParseBytes(*body), ownerOf(r), 0); err != nil {
+		if err := cmp.Or(x.checkPath(r, x.call.kind), x.checkReferences(gjson.ParseBytes(*body), ownerOf(r), 0)); err != nil {
 			return err
 		}
 	}
@@ -142,9 +142,7 @@ func (x *exchange) report(r *http.Request) {
 	provider := x.provider.end() // nil if none has responded
 	x.client.end()
 	if user := ownerOf(r); provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
-		for _, id := range provider.counts.ids {
-			x.env.Limiter.AddOwner(x.state.Namespace, id, user)
-		}
+		x.env.Limiter.AddOwner(x.state.Namespace, user, provider.counts.stored.all())
 	}
 	all := cmp.Or(provider, x.client).counts.usage(x.call)
 	switch {

@@ -31,7 +31,7 @@ type LLM struct {
 	// is removed from requests. An entry of models can override it. Default: true.
 	StreamOptions *bool `json:"stream_options,omitempty"`
 
-	// Lets clients list, read and delete the completions and responses that the provider has stored, also those of other
+	// Lets clients list, read, continue and delete the completions and responses that the provider has stored, also those of other
 	// clients. Default: such requests get 403.
 	AllowStored *bool `json:"allow_stored,omitempty"`
 
@@ -96,7 +96,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 // serveRead handles a request without a body after the later steps, which may reject or rewrite it.
 func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	kind := kindOf(r)
-	if err := l.checkStored(kind); err != nil {
+	if err := cmp.Or(l.checkStored(kind), l.checkPath(r, kind)); err != nil {
 		return err
 	}
 	if kind == llmapi.Models && l.Models != nil {

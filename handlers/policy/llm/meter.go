@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 )
 
 // statusClientClosed is what Caddy's reverse proxy writes after the client has left.
@@ -52,7 +53,8 @@ func (m *meter) begin(h http.Header) {
 	events := strings.TrimSpace(media) == "text/event-stream" || m.call.stream && strings.HasPrefix(media, "text/plain")
 	lines := strings.TrimSpace(media) == "application/x-ndjson"
 	if !events && !lines || !gzipped && encoding != "" && encoding != "identity" {
-		m.counts.ending, m.counts.binary = !m.call.stream, strings.HasPrefix(media, "audio/") || strings.HasPrefix(media, "image/")
+		m.counts.ending = !m.call.stream
+		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(media, "audio/") || strings.HasPrefix(media, "image/")
 		m.reader = &objectReader{counts: &m.counts} // which estimates what it cannot parse
 	} else if m.filters = m.call.hideUsage && events; m.filters {
 		h.Del("Content-Length")

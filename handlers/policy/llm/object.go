@@ -78,9 +78,7 @@ func (o *objectReader) keep(p []byte) {
 
 func (o *objectReader) endMember(p []byte) {
 	if o.keep(p); bytes.HasPrefix(o.member, []byte(`"output"`)) { // it may be truncated, and would displace usage
-		for _, item := range gjson.Get("{"+string(o.member), "output").Array() {
-			o.counts.addIDs(item, "id", "container_id")
-		}
+		o.counts.stored.readItems(gjson.Get("{"+string(o.member), "output"))
 	} else if o.wanted() && len(o.kept) < maxMember {
 		o.kept = append(append(o.kept, o.member...), ',')
 	}

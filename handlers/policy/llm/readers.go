@@ -11,7 +11,7 @@ var readers = []struct {
 	{[]string{"usage.prompt_tokens", "usage.completion_tokens", "x_groq.usage"}, readChat},
 	{[]string{"response.usage", "usage.input_tokens_details"}, readResponses},
 	{[]string{"message.usage", "usage.input_tokens", "usage.output_tokens"}, readMessages},
-	{[]string{"usage.billed_units", "usage.tokens", "delta.usage", "meta.billed_units"}, readCohere},
+	{[]string{"usage.billed_units", "usage.tokens", "delta.usage", "meta.billed_units", "meta.tokens.input_tokens"}, readCohere},
 	{[]string{"usage.total_input_tokens", "interaction.usage", "usageMetadata"}, readGemini},
 	{[]string{"prompt_eval_count", "eval_count"}, readOllama},
 	{[]string{"usage.total_tokens"}, readTotal},
@@ -20,7 +20,7 @@ var readers = []struct {
 // reportMembers are the members of a response that say what it has cost, and what the provider has stored.
 var reportMembers = []string{
 	`"usage"`, `"error"`, `"x_groq"`, `"meta"`, `"usageMetadata"`, `"prompt_eval_count"`, `"eval_count"`,
-	`"id"`, `"object"`, `"conversation"`, `"container"`, `"output"`,
+	`"id"`, `"object"`, `"conversation"`, `"container"`, `"output"`, `"store"`,
 }
 
 // first returns the first of some members that is not null.

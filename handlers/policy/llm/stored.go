@@ -9,38 +9,96 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 )
 
-// maxIDs is the most IDs of one response whose owner is recorded.
-const maxIDs = 256
+const (
+	// maxIDs is the most items of one response whose owner is recorded, and the most other IDs.
+	maxIDs = 1024
+	// minItemID is the length from which the ID of an item is taken to be unique. Some clients and servers number theirs.
+	minItemID = 16
+)
 
-// readIDs collects the IDs in a response or an event with which a later request can load what the provider has stored.
-func (c *counts) readIDs(doc gjson.Result) {
+// stored has the IDs in a response with which a later request can load what the provider has stored.
+type stored struct {
+	ids       []string // of the response, its conversation and its containers
+	items     []string
+	stateless bool // whether the response says that its items are not stored, so that clients send them whole
+}
+
+// read takes in a response or an event.
+func (s *stored) read(doc gjson.Result) {
 	if inner := first(doc, "response", "interaction", "message", "delta"); inner.IsObject() {
 		doc = inner
 	}
 	if kind := doc.Get("object").Str; kind == "response" || kind == "response.compaction" || kind == "interaction" {
-		c.addIDs(doc, "id", "conversation.id")
+		s.ids = appendID(appendID(s.ids, doc.Get("id").Str), doc.Get("conversation.id").Str)
+		s.stateless = doc.Get("store").Type == gjson.False
 	}
-	c.addIDs(doc, "container.id", "item.id", "item.container_id", "output.#.id", "output.#.container_id")
+	s.ids = appendID(s.ids, doc.Get("container.id").Str)
+	s.readItems(first(doc, "item", "output"))
 }
 
-func (c *counts) addIDs(doc gjson.Result, paths ...string) {
-	for _, path := range paths {
-		for _, id := range doc.Get(path).Array() {
-			if id.Str != "" && len(c.ids) < maxIDs && !slices.Contains(c.ids, id.Str) {
-				c.ids = append(c.ids, strings.Clone(id.Str))
-			}
+// readItems takes in an output item, or a list of them.
+func (s *stored) readItems(items gjson.Result) {
+	for _, item := range items.Array() {
+		if id := item.Get("id").Str; len(id) >= minItemID {
+			s.items = appendID(s.items, id)
+		}
+		s.ids = appendID(s.ids, first(item, "container_id", "environment.container_id").Str)
+	}
+}
+
+func (s *stored) all() []string {
+	if s.stateless {
+		return s.ids
+	}
+	return slices.Concat(s.items, s.ids)
+}
+
+func appendID(ids []string, id string) []string {
+	if id == "" || len(ids) == maxIDs || slices.Contains(ids, id) {
+		return ids
+	}
+	return append(ids, strings.Clone(id))
+}
+
+// ownerOf identifies the user of a request on any route: a token's subject includes its issuer, with or without the
+// policy auth. It is "" for an anonymous client.
+func ownerOf(r *http.Request) string {
+	state, user := request.StateOf(r), policy.User(r)
+	switch {
+	case user == "":
+		return ""
+	case state.Realm != nil:
+		return *state.Realm + " " + user
+	case state.State.Claims == nil, state.State.Consumer != nil && state.ConsumerName() == user:
+		return user
+	}
+	issuer, _ := state.State.Claims["iss"].(string)
+	return issuer + " " + user
+}
+
+// checkOwner rejects the ID of another user's stored data. name says where the request has it.
+func (l *LLM) checkOwner(namespace, name, id, user string) error {
+	if id == "" || !l.env.Limiter.OwnedByOther(namespace, id, user) {
+		return nil
+	}
+	return policy.Reject(http.StatusForbidden, "%s %.200q belongs to another client of this gateway. Access to it needs the option allow_stored.", name, id)
+}
+
+// checkPath rejects a request for another user's conversation or container. Only unknown endpoints have those.
+func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
+	if kind != llmapi.Other || l.allowsStored() {
+		return nil
+	}
+	namespace, user := request.StateOf(r).Namespace, ownerOf(r)
+	for segment := range strings.SplitSeq(r.URL.Path, "/") {
+		if err := l.checkOwner(namespace, "The ID", segment, user); err != nil {
+			return err
 		}
 	}
-}
-
-// ownerOf identifies the user of a request as rate limits do. It is "" for an anonymous client.
-func ownerOf(r *http.Request) string {
-	if realm := request.StateOf(r).Realm; realm != nil {
-		return *realm + " " + policy.User(r)
-	}
-	return policy.User(r)
+	return nil
 }
 
 // checkReferences rejects a request body, or a value in it, that has the ID of another user's stored data.
@@ -49,9 +107,7 @@ func (x *exchange) checkReferences(value gjson.Result, user string, depth int) (
 	value.ForEach(func(key, member gjson.Result) bool {
 		switch strings.ToLower(strings.ToUpper(key.Str)) {
 		case "previous_response_id", "previous_interaction_id", "conversation", "container", "container_id", "id":
-			if member.Str != "" && x.env.Limiter.OwnedByOther(x.state.Namespace, member.Str, user) {
-				err = policy.Reject(http.StatusForbidden, "%s %.200q belongs to another client of this gateway. Access to it needs the option allow_stored.", key.Str, member.Str)
-			}
+			err = x.checkOwner(x.state.Namespace, key.Str, member.Str, user)
 			fallthrough
 		case "input", "tools", "environment", "": // an element of an array has no name
 			if member.Type == gjson.JSON && depth < deepest {
