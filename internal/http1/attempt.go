@@ -99,7 +99,7 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 	ctx, cancel := context.WithCancelCause(req.Context()) // the context of the request releases it
 	d := &delegation{
 		body: a.Body, cancel: cancel, replays: isSafe(req.Method) || hasIdempotencyKey(req),
-		onlyHTTP2: t.settings.Protocols != nil && !t.settings.Protocols.HTTP1(),
+		onlyHTTP2: t.settings.Protocols != nil && !t.settings.Protocols.HTTP1(), timeout: t.ReadTimeout,
 	}
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: d.getConn, GotConn: d.gotConn, WroteHeaders: d.wroteHeaders, GotFirstResponseByte: d.gotByte, Got1xxResponse: a.Interim,
@@ -116,6 +116,10 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 	switch {
 	case err == nil:
 		a.Stage = Sent
+		if res.ContentLength > 0 && (res.StatusCode == http.StatusNotModified || res.StatusCode == http.StatusNoContent) {
+			res.Body.Close() //nolint:errcheck // there is none, which HTTP/2 would report as truncated
+			res.Body, res.ContentLength = http.NoBody, 0
+		}
 	case d.stopped == errRefused: //nolint:errorlint // it is not wrapped
 		a.Stage, a.Refused, err = Connecting, true, errRefused
 	case d.stopped != nil:
@@ -135,6 +139,7 @@ type delegation struct {
 	onlyHTTP2 bool
 	replays   bool // net/http resends the request on HTTP/1.1 even after it has been written
 	cancel    context.CancelCauseFunc
+	timeout   time.Duration // of each read, or 0
 
 	mu         sync.Mutex
 	stage      Stage
@@ -179,6 +184,9 @@ func (d *delegation) getConn(string) {
 }
 
 func (d *delegation) gotConn(info httptrace.GotConnInfo) {
+	if info.WasIdle && d.timeout > 0 { // the pending read began when the connection became idle
+		_ = info.Conn.SetReadDeadline(time.Now().Add(d.timeout))
+	}
 	secure, _ := info.Conn.(*tls.Conn)
 	http2 := d.onlyHTTP2 || secure != nil && secure.ConnectionState().NegotiatedProtocol == "h2"
 	if http2 && d.body != nil {

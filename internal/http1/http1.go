@@ -21,10 +21,14 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"sync"
+	"time"
 )
 
 // Transport sends ordinary requests by itself.
 type Transport struct {
+	// ReadTimeout is the limit that dialed connections set for each read, or 0.
+	ReadTimeout time.Duration
+
 	settings *http.Transport
 	others   http.RoundTripper
 	able     bool        // to keep what the settings say

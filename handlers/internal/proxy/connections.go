@@ -170,6 +170,7 @@ func newConnPool(ctx caddy.Context, base json.RawMessage, key upstream.Transport
 // support.
 func newHTTP1(fallback *reverseproxy.HTTPTransport) *http1.Transport {
 	t := http1.New(fallback.Transport, fallback)
+	t.ReadTimeout = time.Duration(fallback.ReadTimeout)
 	if slices.Contains(fallback.Versions, "3") {
 		t.LeaveTLS()
 	}
