@@ -24,6 +24,7 @@ type zone struct {
 
 	mu      sync.Mutex
 	records []dns.RR // nil: queries fail
+	failing []string // names whose A queries fail
 }
 
 func startZone(t *testing.T) *zone {
@@ -50,8 +51,8 @@ func (z *zone) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 			reply.Answer = append(reply.Answer, record)
 		}
 	}
-	if z.records == nil {
-		reply.Rcode = dns.RcodeServerFailure
+	if z.records == nil || q.Qtype == dns.TypeA && slices.Contains(z.failing, q.Name) {
+		reply.Rcode, reply.Answer = dns.RcodeServerFailure, nil
 	}
 	_ = w.WriteMsg(reply)
 }

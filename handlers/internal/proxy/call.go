@@ -39,10 +39,16 @@ func (c *call) Pick(eligible []*upstream.Target) *upstream.Target {
 
 // roundTrip runs the exchange.
 func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
+	if !c.out.ProtoAtLeast(1, 1) { // the client would take a 1xx response for the final one
+		c.via.Interim = nil
+	}
 	res, err := c.x.RoundTrip(r, &c.via)
 	c.ref.markResponded()
 	if p := &c.placeholders; err == nil {
 		p.status, p.reason, p.header, p.latency = res.StatusCode, res.Status, res.Header, time.Since(c.x.Progress().Began)
+		if h := c.w.Header(); res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil && h["Content-Type"] == nil {
+			h["Content-Type"] = nil // net/http would guess a type despite nosniff
+		}
 	}
 	return res, err
 }

@@ -49,7 +49,7 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 	}
 	var changed, err error
 	if p.counter, changed = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]()); changed != nil {
-		ctx.Logger().Warn("this version of Caddy has changed: least_conn and random_choose select at random, and weights shift while an upstream is skipped", zap.Error(changed))
+		ctx.Logger().Warn("this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(changed))
 	}
 	if egress.Offline(guard) {
 		defer caddycompat.SaveHealth()()

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"math/rand/v2"
 	"net/http"
 	"slices"
 
@@ -10,17 +11,30 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
+// policy is a selection policy of Caddy, with the options of the last in its chain of fallbacks.
+type policy struct {
+	reverseproxy.Selector
+	last policyOptions
+}
+
+type policyOptions struct {
+	Policy   string         `json:"policy"`
+	Weights  []int          `json:"weights"`
+	Fallback *policyOptions `json:"fallback"`
+}
+
 // selector runs a selection policy of Caddy on the targets of a service.
 type selector struct {
-	policy  reverseproxy.Selector
+	policy  policy
+	service *upstream.Proxied
 	pool    reverseproxy.UpstreamPool   // in the order of the targets; no reverse proxy knows them
 	counter *caddycompat.RequestCounter // nil if Caddy has changed
 	full    *reverseproxy.Upstream      // no policy selects it; nil without counter
 }
 
-func newSelector(policy reverseproxy.Selector, targets []*upstream.Target, counter *caddycompat.RequestCounter) *selector {
-	s := &selector{policy: policy, counter: counter}
-	for _, t := range targets {
+func newSelector(policy policy, service *upstream.Proxied, counter *caddycompat.RequestCounter) *selector {
+	s := &selector{policy: policy, service: service, counter: counter}
+	for _, t := range service.Targets {
 		s.pool = append(s.pool, &reverseproxy.Upstream{Dial: t.Dial, Host: new(reverseproxy.Host)})
 	}
 	if counter != nil {
@@ -30,15 +44,33 @@ func newSelector(policy reverseproxy.Selector, targets []*upstream.Target, count
 	return s
 }
 
+// substitute returns the upstream for the places of ineligible targets. With weights, that is an eligible one, drawn by
+// weight: Caddy would shift the weight of an unavailable upstream to the next in the list.
+func (s *selector) substitute(eligible []*upstream.Target) *reverseproxy.Upstream {
+	chosen, weights, total := s.full, s.policy.last.Weights, 0
+	for _, t := range eligible {
+		if t.Index < len(weights) && weights[t.Index] > 0 {
+			if total += weights[t.Index]; rand.IntN(total) < weights[t.Index] { //nolint:gosec // it only spreads load
+				chosen = s.pool[t.Index]
+			}
+		}
+	}
+	return chosen
+}
+
 // pick returns the eligible target that the policy selects, or nil. The policy may set a cookie on w.
 func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
 	pool := s.pool
 	if len(eligible) < len(pool) { // the others keep their places, which weights refer to
-		pool = slices.Repeat(reverseproxy.UpstreamPool{s.full}, len(pool))
+		pool = slices.Repeat(reverseproxy.UpstreamPool{s.substitute(eligible)}, len(pool))
 		for _, t := range eligible {
 			pool[t.Index] = s.pool[t.Index]
 		}
 		pool = slices.DeleteFunc(pool, func(up *reverseproxy.Upstream) bool { return up == nil })
+	}
+	if s.policy.last.Policy == "random_choose" { // among idle upstreams, it selects by position
+		pool = slices.Clone(pool)
+		rand.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] }) //nolint:gosec // it only spreads load
 	}
 	if s.counter != nil {
 		for _, t := range eligible {

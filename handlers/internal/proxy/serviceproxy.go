@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync/atomic"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/headers"
@@ -19,7 +20,8 @@ import (
 // serviceProxy holds the selection policy, the connections and the reverse proxy of a service with a `proxy` object.
 type serviceProxy struct {
 	handler    *reverseproxy.Handler
-	selector   *selector
+	upgrades   *reverseproxy.Handler    // handler without buffers, which would wait for the end of a tunnel
+	selector   atomic.Pointer[selector] // for the targets of the last request
 	transports *transports
 	ownHost    bool // the object sets the Host header
 	fast       bool // the fast path supports all options
@@ -49,21 +51,30 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		cancel()
 		return nil, err
 	}
-	s.selector = newSelector(policy, service.Targets, p.counter)
-	s.refCount = refCount{stop: cancel, closeEarly: h.StreamCloseDelay > 0, close: func() { allProxies.cleanup(h); s.transports.close() }}
+	s.selector.Store(newSelector(policy, service, p.counter))
+	if s.upgrades = h; h.RequestBuffers != 0 || h.ResponseBuffers != 0 {
+		s.upgrades = new(*h) // it shares the list of open connections
+		s.upgrades.RequestBuffers, s.upgrades.ResponseBuffers = 0, 0
+	}
+	s.refCount = refCount{stop: cancel, closeEarly: h.StreamCloseDelay > 0, close: func() { allProxies.cleanup(s.upgrades); s.transports.close() }}
 	return s, nil
 }
 
 // loadPolicy returns the selection policy of lb, which may be nil.
-func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing) (reverseproxy.Selector, error) {
+func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing) (policy, error) {
 	if lb == nil || lb.SelectionPolicyRaw == nil {
-		return new(reverseproxy.RoundRobinSelection), nil
+		return policy{Selector: new(reverseproxy.RoundRobinSelection)}, nil
 	}
-	policy, err := ctx.LoadModule(lb, "SelectionPolicyRaw")
+	var last policyOptions
+	_ = json.Unmarshal(lb.SelectionPolicyRaw, &last) // loading reports errors
+	for last.Fallback != nil {
+		last = *last.Fallback
+	}
+	module, err := ctx.LoadModule(lb, "SelectionPolicyRaw")
 	if err != nil {
-		return nil, fmt.Errorf("loading load balancing selection policy: %w", err)
+		return policy{}, fmt.Errorf("loading load balancing selection policy: %w", err)
 	}
-	return policy.(reverseproxy.Selector), nil
+	return policy{module.(reverseproxy.Selector), last}, nil
 }
 
 // setsHeader reports whether ops add, set or replace the named header.
@@ -93,8 +104,15 @@ func setsHeader(ops *headers.HeaderOps, name string) bool {
 // serve proxies a request, on the fast path f if possible. An error means that nothing was written to w.
 func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request) error {
 	c := newCall(s.transports, w, r)
-	c.ref, c.selector, c.via.Picker, c.via.OwnHost = s.acquire(), s.selector, c, s.ownHost
+	c.ref, c.selector, c.via.Picker, c.via.OwnHost = s.acquire(), s.selector.Load(), c, s.ownHost
 	defer c.ref.release()
+	if service := c.x.Proxied(); c.selector.service != service { // discovery changes the targets
+		c.selector = newSelector(c.selector.policy, service, c.selector.counter)
+		s.selector.Store(c.selector)
+	}
+	if r.Method == http.MethodConnect || r.ContentLength == 0 && r.Header["Upgrade"] != nil {
+		return c.serveWith(s.upgrades, r)
+	}
 	if s.fast && f.accepts(r) {
 		return f.forward(c)
 	}

@@ -136,6 +136,9 @@ func (c *checker) record(ctx context.Context, result string, passed, connected b
 	if ctx.Err() != nil { // the checker has been stopped
 		return false
 	}
+	if passed || h.lastCheck == "" {
+		h.set(unready, !passed)
+	}
 	h.lastCheck = result
 	if connected && h.condition()&skipped != 0 && h.unreachable {
 		h.until = h.since.Add(firstSkip)

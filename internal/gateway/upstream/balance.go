@@ -127,7 +127,7 @@ func (x *Exchange) rank(t *Target, now time.Time) int {
 // rank returns the bits of a rank that the state of an upstream accounts for.
 func (h *tracker) rank(now time.Time) (bits int) {
 	c := h.condition()
-	if c&condemned != 0 {
+	if c&(condemned|unready) != 0 {
 		bits = rankDoubted
 	}
 	if c&skipped != 0 && !h.probe(now, false) {

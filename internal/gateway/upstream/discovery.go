@@ -38,7 +38,8 @@ type lookupKey struct {
 // discovered is an address from DNS.
 type discovered struct {
 	address  netip.AddrPort
-	priority int // 0 for the best SRV records
+	priority int    // 0 for the best SRV records
+	name     string // of its A or AAAA record
 }
 
 // lookupResult is the last good list, and why the last lookup has failed, if it has.
@@ -95,7 +96,7 @@ func (l *lookup) sleep(ctx context.Context) bool {
 
 // refresh looks the name up once.
 func (l *lookup) refresh(ctx context.Context, logger func() *zap.Logger, changed func()) {
-	endpoints, err := l.key.resolve(ctx)
+	endpoints, err := l.key.resolve(ctx, l.result.Load().endpoints)
 	if ctx.Err() != nil {
 		return
 	}
@@ -118,13 +119,15 @@ func (l *lookup) refresh(ctx context.Context, logger func() *zap.Logger, changed
 }
 
 // resolve asks the DNS servers in order, until one has the name. A list that is too long is cut, with an error.
-func (k lookupKey) resolve(ctx context.Context) (endpoints []discovered, err error) {
+func (k lookupKey) resolve(ctx context.Context, before []discovered) (endpoints []discovered, err error) {
 	for server := range strings.SplitSeq(k.servers, ",") {
-		if endpoints, err = k.ask(ctx, server); len(endpoints) > 0 {
+		if endpoints, err = k.ask(ctx, server, before); len(endpoints) > 0 {
 			break
 		}
 	}
-	slices.SortFunc(endpoints, func(a, b discovered) int { return cmp.Or(a.address.Compare(b.address), a.priority-b.priority) })
+	slices.SortFunc(endpoints, func(a, b discovered) int {
+		return cmp.Or(a.address.Compare(b.address), a.priority-b.priority, cmp.Compare(a.name, b.name))
+	})
 	endpoints = slices.CompactFunc(endpoints, func(a, b discovered) bool { return a.address == b.address })
 	best := math.MaxInt
 	for _, e := range endpoints {
@@ -139,8 +142,8 @@ func (k lookupKey) resolve(ctx context.Context) (endpoints []discovered, err err
 	return endpoints, err
 }
 
-// ask queries one DNS server, or those of the system. SRV targets that do not resolve are left out, with an error.
-func (k lookupKey) ask(ctx context.Context, server string) (endpoints []discovered, err error) {
+// ask queries one DNS server, or those of the system. SRV targets that do not exist are left out, with an error.
+func (k lookupKey) ask(ctx context.Context, server string, before []discovered) (endpoints []discovered, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	resolver := resolverFor(server)
@@ -149,20 +152,49 @@ func (k lookupKey) ask(ctx context.Context, server string) (endpoints []discover
 	if k.srv {
 		_, records, err = resolver.LookupSRV(ctx, "", "", k.host)
 	}
+	resolved := false
 	for _, record := range records {
 		ips, failure := resolver.LookupNetIP(ctx, "ip", record.Target)
+		resolved = resolved || len(ips) > 0
+		if resolved || k.srv {
+			kept, doubt := unconfirmed(ctx, resolver, record.Target, ips, before)
+			ips, failure = append(ips, kept...), cmp.Or(failure, doubt)
+		}
 		if ctx.Err() != nil {
 			return nil, withServer(cmp.Or(failure, ctx.Err()), server)
 		}
 		err = cmp.Or(err, failure)
 		for _, ip := range ips {
-			endpoints = append(endpoints, discovered{netip.AddrPortFrom(ip.Unmap(), record.Port), int(record.Priority)})
+			endpoints = append(endpoints, discovered{netip.AddrPortFrom(ip.Unmap(), record.Port), int(record.Priority), record.Target})
 		}
 	}
-	if len(endpoints) == 0 && err == nil {
-		err = fmt.Errorf("%s has no records", k.host)
+	if !resolved {
+		endpoints, err = nil, cmp.Or(err, fmt.Errorf("%s has no records", k.host))
 	}
 	return endpoints, withServer(err, server)
+}
+
+// unconfirmed returns the earlier addresses of a name whose whole family is missing from ips, unless DNS confirms that
+// they are gone. The resolver hides a failed query for one family if the other has records.
+func unconfirmed(ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, before []discovered) (kept []netip.Addr, err error) {
+	for _, network := range [...]string{"ip4", "ip6"} {
+		inFamily := func(ip netip.Addr) bool { return ip.Unmap().Is4() == (network == "ip4") }
+		var earlier []netip.Addr
+		for _, e := range before {
+			if e.name == name && inFamily(e.address.Addr()) {
+				earlier = append(earlier, e.address.Addr())
+			}
+		}
+		if earlier == nil || slices.ContainsFunc(ips, inFamily) {
+			continue
+		}
+		current, failure := resolver.LookupNetIP(ctx, network, name)
+		if dns, ok := errors.AsType[*net.DNSError](failure); ok && !dns.IsNotFound {
+			current, err = earlier, failure
+		}
+		kept = append(kept, current...)
+	}
+	return kept, err
 }
 
 // resolverFor returns a resolver that asks server: an IP address with an optional port.

@@ -248,3 +248,35 @@ func TestRequestTimeoutBesideHeaderTimeout(t *testing.T) {
 		})
 	}
 }
+
+// An upstream that has never passed a check gets no requests while another works, also after an edit resets the results.
+func TestFirstActiveCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, ready := newFleet(resource.Service{}, responds, responds, responds), time.Now().Add(time.Minute)
+		defer f.pools.Close()
+		f.checks = func(i int) int {
+			if i == 0 && time.Now().Before(ready) {
+				return http.StatusServiceUnavailable
+			}
+			return http.StatusOK
+		}
+		used := func() bool {
+			c := &client{fleet: f, home: new(0)}
+			c.serve(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody))
+			return c.from == "0"
+		}
+		res, urls := withChecks(`"active": {"uri": "/health", "interval": "10s", "fails": 3}`), f.service.Resource.URLs
+		for i := range urls {
+			res.URLs = urls[:i+1]
+			f.edit(res)
+			time.Sleep(time.Second)
+			if got := used(); got != (i == 0) {
+				t.Errorf("with %d others, used: %t", i, got)
+			}
+		}
+		time.Sleep(2 * time.Minute)
+		if !used() {
+			t.Error("it is not used after it has passed")
+		}
+	})
+}

@@ -2,8 +2,6 @@ package upstream
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"net"
 	"strings"
 
@@ -72,13 +70,11 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult) *pool {
 		}
 		results = results[1:]
 	}
-	dials := sha256.New()
 	for i, t := range p.targets {
 		t.Index = i
-		fmt.Fprintln(dials, t.Dial)
 	}
 	if s.proxied != nil && len(p.targets) > 0 {
-		p.proxied = &Proxied{Key: sha256.Sum256(dials.Sum(s.proxied.Key[:])), Service: s.Resource, Targets: p.targets, Canary: s.canary != ""}
+		p.proxied = &Proxied{Key: s.proxied.Key, Service: s.Resource, Targets: p.targets, Canary: s.canary != ""}
 	}
 	return p
 }

@@ -28,7 +28,7 @@ type Proxied struct {
 	Key [sha256.Size]byte
 	// Service is the resource.
 	Service *resource.Service
-	// Targets are its upstreams, in the order of its URLs. Equal keys have equal addresses.
+	// Targets are its upstreams, in the order of its URLs. Discovery changes them, but not Key.
 	Targets []*Target
 	// Canary reports that the service belongs to a candidate.
 	Canary bool
@@ -83,9 +83,11 @@ func (s *Service) beyond(t *Target) error {
 // Proxied is the service of the request if it has a proxy of its own, or nil.
 func (x *Exchange) Proxied() *Proxied { return x.pool.proxied }
 
-// Dials returns the host:port of each upstream. If the service needs more than its addresses, beyond says what.
+// Dials returns the host:port of each upstream, backups last. If the service needs more than its addresses, beyond says
+// what.
 func (s *Service) Dials(ctx context.Context) (dials []string, beyond error) {
-	for _, target := range s.current(ctx).targets {
+	byPriority := func(a, b *Target) int { return a.priority - b.priority }
+	for _, target := range slices.SortedStableFunc(slices.Values(s.current(ctx).targets), byPriority) {
 		if !slices.Contains(dials, target.Dial) {
 			dials = append(dials, target.Dial)
 		}

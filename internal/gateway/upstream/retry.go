@@ -28,9 +28,15 @@ const (
 var errNoUpstream = errors.New("no upstreams available")
 
 // RoundTrip makes the attempts of a request, and returns the response for the client after the hooks have seen it. It
-// modifies the header of req. An error is final.
+// modifies req. An error is final.
 func (x *Exchange) RoundTrip(req *http.Request, via *Via) (*http.Response, error) {
 	x.body = newRequestBody(req, &x.pools.buffered)
+	// Over HTTP/3, only a read shows that there is no body. Some upstreams reject a GET that announces one.
+	if req.ProtoMajor == 3 && req.ContentLength < 0 && x.body != nil && (isSafe(req.Method) || req.Method == http.MethodDelete) {
+		if x.body.buffer(0); x.body.empty() {
+			x.body, req.Body, req.ContentLength = nil, nil, 0
+		}
+	}
 	if limit := x.bufferLimit(req, via); x.body != nil && limit > 0 {
 		x.body.buffer(limit)
 	}

@@ -28,6 +28,7 @@ const (
 	doubted                       // it fails its passive checks, but requests may have caused that; it is the very last resort
 	ejected                       // it certainly fails its passive checks
 	down                          // it fails its active checks
+	unready                       // it has failed an active check and passed none; like doubted, it is the last resort
 
 	out       = ejected | down // it gets no requests
 	condemned = out | doubted  // it fails its health checks
@@ -247,7 +248,7 @@ func (h *tracker) forgetChecks() {
 	defer h.mu.Unlock()
 	h.lastCheck, h.certain = "", 0
 	h.remember(nil)
-	h.set(down, false)
+	h.set(down|unready, false)
 }
 
 func (h *tracker) log() *zap.Logger {

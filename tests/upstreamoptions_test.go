@@ -1,0 +1,121 @@
+package tests
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// The upstreams that are left keep their proportions. The bounds are over six standard deviations away.
+func TestSharesWithoutOneUpstream(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	dead, first, last := harness.NewUpstream(t, "dead", harness.Dead), harness.NewUpstream(t, "first", harness.HTTP), harness.NewUpstream(t, "last", harness.HTTP)
+	weighted := fields{"policy": "weighted_round_robin", "weights": []int{50, 49, 1}}
+	for name, tt := range map[string]struct {
+		policy      fields
+		least, most int
+	}{
+		"weighted": {weighted, 1, 20},
+		"fallback": {fields{"policy": "cookie", "fallback": weighted}, 1, 20},
+		"random":   {fields{"policy": "random_choose"}, 18, 82},
+	} {
+		g.service(name, fields{"connectTimeout": "1m", "proxy": fields{"load_balancing": fields{"selection_policy": tt.policy}}}, dead.URL, first.URL, last.URL)
+		g.route(name, name, "", nil)
+		got := map[string]int{}
+		for range 100 {
+			got[g.echo(harness.Request{URL: "/" + name}).Upstream]++
+		}
+		if got["last"] < tt.least || got["last"] > tt.most {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestUnusualResponses(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	up := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.RawQuery {
+		case "unchanged":
+			w.Header().Set("Content-Length", "50")
+			w.WriteHeader(http.StatusNotModified)
+		case "hints":
+			w.WriteHeader(http.StatusEarlyHints)
+		default:
+			w.Header()["Content-Type"] = nil
+			w.Header().Set("X-Content-Type-Options", "nosniff")
+			fmt.Fprint(w, "<html>")
+		}
+	}))
+	up.EnableHTTP2 = true
+	up.StartTLS()
+	t.Cleanup(up.Close)
+	g.eachKind(t, "s", fields{"tlsSkipVerify": true, "connectTimeout": "1m"}, []string{up.URL}, func(t *testing.T, g *gateway, name string) {
+		if res := g.do(harness.Request{URL: "/" + name}); res.Header["Content-Type"] != nil || res.Body != "<html>" {
+			t.Errorf("with nosniff: %v", res)
+		}
+		_, responses := g.dial("GET /%s?hints HTTP/1.0\r\nHost: a\r\n\r\n", name)
+		if status, _ := nextResponse(t, responses); status != http.StatusOK {
+			t.Errorf("an HTTP/1.0 client got status %d", status)
+		}
+		for range 4 {
+			if res := g.do(harness.Request{URL: "/" + name + "?unchanged"}); res.Status != http.StatusNotModified {
+				t.Error(res)
+			}
+		}
+		if h := g.health(name).Upstreams[0]; h.Fails != 0 {
+			t.Errorf("after 304 with a length: %+v", h)
+		}
+	})
+}
+
+// A failed query removes no address, and a change of the list closes no WebSocket. Buffers do not hold one up.
+func TestPartialDiscovery(t *testing.T) {
+	t.Parallel()
+	z, up := startZone(t), harness.NewUpstream(t, "up", harness.HTTP)
+	port := up.URL[strings.LastIndex(up.URL, ":")+1:]
+	records := []string{
+		"dual.test. A 127.0.0.1", "dual.test. AAAA ::1", "a.test. A 127.0.0.1", "b.test. A 127.0.0.2", "grows.test. A 127.0.0.1",
+		"_s._tcp.test. SRV 1 1 80 a.test.", "_s._tcp.test. SRV 2 1 80 b.test.", "shrinks.test. A 127.0.0.1",
+	}
+	z.set(t, append(records, "shrinks.test. AAAA ::1")...)
+	g := startGateway(t, strings.Replace(withLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {", 1))
+	await := func(name string, upstreams int, failed bool) {
+		g.eventually(func() error {
+			if h := g.health(name); len(h.Upstreams) != upstreams || len(h.Problems) > 0 != failed {
+				return fmt.Errorf("%s: %+v", name, h)
+			}
+			return nil
+		})
+	}
+	g.service("dual", fields{"discovery": "dns"}, "http://dual.test")
+	g.service("shrinks", fields{"discovery": "dns"}, "http://shrinks.test")
+	g.service("srv", fields{"discovery": "srv"}, "http://_s._tcp.test")
+	g.service("grows", fields{"discovery": "dns", "proxy": fields{"stream_close_delay": 1, "response_buffers": 4096}}, "http://grows.test:"+port)
+	g.route("grows", "grows", "", nil)
+	for _, name := range []string{"dual", "shrinks", "srv"} {
+		await(name, 2, false)
+	}
+	conn := socket(g, "/grows")
+	if err := <-conn.begun; err != nil {
+		t.Fatal(err)
+	}
+
+	z.set(t, append(records, "grows.test. A 127.0.0.2")...)
+	z.mu.Lock()
+	z.failing = []string{"dual.test.", "a.test."}
+	z.mu.Unlock()
+	await("grows", 2, false)
+	await("shrinks", 1, false)
+	await("dual", 2, true)
+	await("srv", 2, true)
+	close(conn.land)
+	if err := <-conn.landed; err != nil {
+		t.Error(err)
+	}
+}
