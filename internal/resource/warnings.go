@@ -26,9 +26,18 @@ func (r *Route) Warnings() []string {
 		if m == "*" || slices.Contains(Methods, m) || slices.Contains(otherMethods, m) {
 			continue
 		}
-		if near := Nearest(m, Methods); near != "" {
+		near := Nearest(m, Methods)
+		if m == "ANY" || m == "ALL" {
+			near = "*"
+		} else if strings.Contains(m, "|") {
+			near = "[" + strings.ReplaceAll(m, "|", ", ") + "]"
+		}
+		if near != "" {
 			warnings = append(warnings, fmt.Sprintf("%s is not a standard method; did you mean %s?", m, near))
 		}
+	}
+	if found := foreignReference.FindString(r.Rewrite); found != "" {
+		warnings = append(warnings, fmt.Sprintf("rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", found))
 	}
 	return append(warnings, r.paramWarnings()...)
 }
@@ -90,6 +99,15 @@ var (
 	joinedURLs  = regexp.MustCompile(`(?i)[,;\s](https?|h2c|wss?)://`)
 )
 
+// These match the syntax of other routers, which is valid here but means something else.
+var (
+	foreignModifier  = regexp.MustCompile(`\{(\*+[\w-]*|[\w-]+(\+|\?|\*|=\*\*|\.\.\.|:\.[*+]))\}$`)
+	foreignType      = regexp.MustCompile(`\{[\w-]+:(int|long|float|str|string|uuid|guid|alpha|path)\}`)
+	foreignParameter = regexp.MustCompile(`^(?::(.+)|<(?:\w+:)?(\w+)>|\[(\w+)\])$`)
+	foreignRegexp    = regexp.MustCompile(`/\.[*+]$|\(\.\+\)|\][*+]|\\[dw.]|\(\w+\||\[\.\.\.|\$$`)
+	foreignReference = regexp.MustCompile(`\$\d|\$\{\w+\}|/:\w+`)
+)
+
 // Warnings reports what is valid in a service, but probably not intended.
 func (s *Service) Warnings() (warnings []string) {
 	for i, url := range s.URLs {
@@ -122,10 +140,16 @@ func pathWarning(pattern string) string {
 		return "is a single pattern, not several; make each path an element of the list"
 	case urlpath.HasDots(fixed):
 		return "matches nothing, because . and .. are resolved before matching"
+	case foreignModifier.MatchString(pattern):
+		return "matches exactly one segment in place of " + foreignModifier.FindString(pattern) + "; the rest of a path is written *"
+	case foreignType.MatchString(pattern):
+		return "matches only the literal " + foreignType.FindStringSubmatch(pattern)[1] + ", because a regular expression follows the colon, as in {id:[0-9]+}"
+	case foreignRegexp.MatchString(fixed):
+		return "is not read as a regular expression; the rest of a path is written *, and a segment {id} or {id:[0-9]+}"
 	}
 	for segment := range strings.SplitSeq(fixed, "/") {
-		if name, ok := strings.CutPrefix(segment, ":"); ok && name != "" {
-			return fmt.Sprintf("matches only the literal %s; a parameter is written {%s}", segment, name)
+		if m := foreignParameter.FindStringSubmatch(segment); m != nil {
+			return fmt.Sprintf("matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""))
 		}
 	}
 	return ""

@@ -17,3 +17,29 @@ func TestWarnsOfJoinedEntries(t *testing.T) {
 		}
 	}
 }
+
+// A guard on such a route protects less than its author expects.
+func TestWarnsOfForeignSyntax(t *testing.T) {
+	check := func(r Route, want int) {
+		t.Helper()
+		r.Service = "s"
+		if got := r.Warnings(); len(got) != want {
+			t.Errorf("%v %v %s: %q", r.Methods, r.Paths, r.Rewrite, got)
+		}
+	}
+	for _, end := range []string{
+		"{proxy+}", "{p...}", "{*p}", "{**p}", "{*}", "{p=**}", "{p?}", "{p:.*}", "{p:path}", "{id:int}/b",
+		".*", "(.+)", "[0-9]+", `\d+`, "(b|c)/*", "b$", "<id>", "<int:id>", "[id]", "[...p]",
+	} {
+		check(Route{Paths: []string{"/a/" + end}}, 1)
+	}
+	for _, end := range []string{"{p:.+}.pdf", "{id:[0-9]+}", "{t:(b|c)}", "$metadata", "Items({id})", "c++", ".well-known/*", "shop.v1.*"} {
+		check(Route{Paths: []string{"/a/" + end}}, 0)
+	}
+	for _, method := range []string{"ANY", "ALL", "GET|POST"} {
+		check(Route{Methods: []string{method}}, 1)
+	}
+	for rewrite, want := range map[string]int{"/$1": 1, "/${id}": 1, "/:id": 1, "/$batch": 0, "/{id}:cancel": 0} {
+		check(Route{Rewrite: rewrite}, want)
+	}
+}
