@@ -103,3 +103,26 @@ func TestIndirectBlame(t *testing.T) {
 		p.see(".causes li", tc.reason)
 	}
 }
+
+// Requests fail on a wider route, because their own no longer matches.
+func TestReroutedBlame(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	put(t, c, "service/default/app", fmt.Sprintf(`{"urls": [%q]}`, harness.NewUpstream(t, "up", harness.HTTP).URL))
+	route := func(name, fields string) { put(t, c, "route/default/"+name, `{"service": "app", `+fields+`}`) }
+	edits := map[string]string{"moved": `"paths": ["/elsewhere"]`, "narrowed": `"paths": ["/narrowed/a/{id}"], "methods": ["POST"]`}
+	route("other", `"paths": ["/other"]`)
+	for name, edit := range edits {
+		route(name+"-item", `"paths": ["/`+name+`/a/{id}"]`)
+		route(name, `"paths": ["/`+name+`/*"], "use": [{"key-auth": {}}]`)
+		route(name+"-item", edit)
+		route("other", `"paths": ["/other/`+name+`"]`)
+		send(t, c, 5, "/"+name+"/a/7", "", http.StatusUnauthorized)
+	}
+	p := openConsole(t, b, c.Site)
+	for name := range edits {
+		p.press(".ranking.routes button", name)
+		p.see(".inspector .changes li:first-child", "changed route default/"+name+"-item")
+	}
+}

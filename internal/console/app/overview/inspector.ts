@@ -181,7 +181,7 @@ export class Inspector {
   ): Promise<HTMLElement> {
     const all = this.options.log.all.filter((t) => Date.parse(t.time) < end),
       before = all.filter((t) => Date.parse(t.time) <= began);
-    const involves = suspect ? await involving(suspect, signal) : () => false;
+    const involves = suspect ? await involving(suspect, all, signal) : () => false;
     const involved = before.find(involves),
       later = all.filter((t) => Date.parse(t.time) > began && involves(t)).slice(-3);
     const listed = [...new Set([...(involved ? [involved] : []), ...before.slice(0, 3), ...later])];

@@ -3,6 +3,8 @@ import { api, data } from "../shared/api.ts";
 import type { Transaction } from "../views/transaction.ts";
 import type { Suspect } from "./findings.ts";
 
+type Change = Transaction["changes"][number];
+
 /** The fields of a route, service, namespace or module that say what it depends on. */
 interface Uses {
   paths?: string[];
@@ -23,16 +25,48 @@ function quotedNames(text: string): string[] {
   return [...text.matchAll(/(["'`])(?:\.\/)?([\w.-]+?)(?:\.[jt]s)?\1(?!:)/g)].map((match) => match[2]!);
 }
 
+/** How many transactions are read in full, and how many changes of each are compared with a path. */
+const maxDetails = 10,
+  maxChanges = 200;
+
+/** Roughly how well patterns fit a path: the length of the literal start of the best one, or -1 if none matches. */
+function fit(patterns: string[] | undefined, path: string): number {
+  const segments = path.split("/");
+  const matches = (pattern: string) => {
+    const parts = pattern.split("/");
+    return (
+      (parts.length === segments.length || pattern.endsWith("*")) &&
+      parts.every((part, i) => (/[{*]/.test(part) ? segments[i]?.startsWith(start(part)) : segments[i] === part))
+    );
+  };
+  const start = (pattern: string) => pattern.split(/[{*]/, 1)[0]!;
+  return Math.max(-1, ...(patterns ?? []).filter(matches).map((pattern) => start(pattern).length));
+}
+
+/** Reports whether a change made another route stop matching a path, which then fell to `route`. */
+async function abandons({ kind, key, action, fields = [] }: Change, path: string, route: Uses, signal: AbortSignal): Promise<boolean> {
+  if (kind !== "route" || action === "created") return false;
+  const wins = (patterns: unknown) => Array.isArray(patterns) && fit(patterns, path) >= Math.max(0, fit(route.paths, path)),
+    paths = fields.find((f) => f.field === "paths");
+  if (paths) return wins(paths.old) && !wins(paths.new);
+  return fields.some((f) => /^(hosts|methods|when)/.test(f.field)) && wins((await usesOf(signal, kind, key.namespace!, key.name!)).paths);
+}
+
 /**
  * Returns a test for transactions that change what a failed request passed: its route, service, namespace, consumer or
- * canary, their modules, or a resource that their policies or code name.
+ * canary, their modules, or a resource that their policies or code name. So does one that sent it to this route.
+ * `recent` has the transactions to be tested, newest first.
  */
-export async function involving(seen: Suspect, signal: AbortSignal): Promise<(t: Transaction) => boolean> {
+export async function involving(seen: Suspect, recent: Transaction[], signal: AbortSignal): Promise<(t: Transaction) => boolean> {
   const { namespace = "", policy, status = 0 } = seen;
   if (seen.canary) return (t) => !!t.canary && (t.canary.namespace || namespace) === namespace;
   if (!seen.route && !seen.service && !policy)
     return (t) =>
-      t.changes.some((c) => c.action !== "created" && (c.kind === "domain" || (c.kind === "route" && c.key.namespace === namespace)));
+      t.changes.some((c) =>
+        c.kind === "domain"
+          ? c.action !== "created" || !namespace // a namespace's first domain takes the other hosts away
+          : c.kind === "route" && c.action !== "created" && c.key.namespace === namespace,
+      );
   const route: Uses = seen.route ? await usesOf(signal, "route", namespace, seen.route) : {};
   const serviceName = seen.service ?? route.service;
   const service: Uses = serviceName ? await usesOf(signal, "service", namespace, serviceName) : {};
@@ -52,14 +86,24 @@ export async function involving(seen: Suspect, signal: AbortSignal): Promise<(t:
     collection: named,
     secret: rejected ? named : policy ? [] : [service.credential?.secret, service.clientCertificate, ...named],
   };
-  const affects = ({ kind, key, action }: Transaction["changes"][number]) => {
+  const affects = ({ kind, key, action }: Change) => {
     if (names[kind]?.includes(key.name)) return true;
-    // A wildcard inherits the requests of a deleted route.
-    if (kind === "route") return action === "deleted" && [401, 403, 404, 405].includes(status) && !!route.paths?.some((p) => p.endsWith("*"));
     if (!rejected) return false;
     if (kind === "key" && seen.reason?.includes(`the key ${key.name} `)) return true;
     // A request with a deleted or replaced key has no consumer.
     return (kind === "key" || kind === "consumer") && action !== "created" && !seen.consumer && policy.endsWith("-auth");
   };
-  return (t) => t.changes.some((c) => (c.key.namespace ?? c.key.name) === namespace && affects(c));
+  const own = (t: Transaction) => t.changes.filter((c) => (c.key.namespace ?? c.key.name) === namespace),
+    direct = (t: Transaction) => own(t).some(affects);
+  // A listing has no fields, and only the first changes of a large transaction.
+  const unclear = (t: Transaction) => !direct(t) && (t.more || own(t).some((c) => c.kind === "route" && c.action !== "created"));
+  const examine = async (t: Transaction) => {
+    const whole = await data<Transaction>(`history/${t.index}`, { signal }).catch(() => t),
+      { path } = seen;
+    if (direct(whole)) return t;
+    const moved = path && seen.route ? own(whole).slice(0, maxChanges).map((c) => abandons(c, path, route, signal)) : [];
+    return (await Promise.all(moved)).includes(true) && t;
+  };
+  const found = await Promise.all(recent.filter(unclear).slice(0, maxDetails).map(examine));
+  return (t) => direct(t) || found.includes(t);
 }
