@@ -79,6 +79,9 @@ func (s *session) printFailures(failures traffic.Failures) error {
 	var rows [][]any
 	for _, e := range slices.Backward(failures.Events) {
 		why := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
+		if why == "" && e.Upstream != "" && e.Status/100 == 4 && e.Status != 499 {
+			why = "response from " + e.Upstream
+		}
 		rows = append(rows, []any{
 			localTime(e.Time), e.Status, short(e.Took), shorten(e.Method + " " + e.Host + e.Path),
 			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, why,

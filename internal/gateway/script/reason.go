@@ -16,9 +16,12 @@ var (
 	errorName = regexp.MustCompile(`^(?:[A-Z][A-Za-z]{0,30})?Error(?:: |$)`)
 	// engineMessage matches the engine's messages for common bugs. One of the groups is an identifier.
 	engineMessage = regexp.MustCompile(`^(?:Cannot read property '([\w$]+)' of (?:undefined|null|undefined or null)|Object has no member '([\w$]+)'|([\w$]+) is not defined|` +
-		`Value is not an object: (?:undefined|null)|Cannot convert undefined or null to object|Unexpected end of JSON input.{0,6})$`)
+		`Value is not an object: (?:undefined|null)|Cannot convert undefined or null to object|[Uu]nexpected end of JSON input.{0,6}|` +
+		`object is not iterable|atob: the string is not valid base64|The operation timed out\.)$`)
+	// fixedStart matches how messages begin that go on with a value.
+	fixedStart = regexp.MustCompile(`^(?:Invalid URL|Value is not an object): `)
 	// failedService matches the start of an error of service().fetch.
-	failedService = regexp.MustCompile(`^service ([\w.-]+):? `)
+	failedService = regexp.MustCompile(`^service(?: |\(")([\w.-]+)(?::?|"\)\.fetch:(?: there is no service)?) `)
 	// fixedCause matches how the errors of fetch end. It has no variable part, which could be data.
 	fixedCause = regexp.MustCompile(`\b(?:no response(?: headers)? within (?:request|total)Timeout|` +
 		`no upstreams available|(?:unexpected )?EOF|does not look like a TLS handshake|certificate signed by unknown authority)$`)
@@ -42,6 +45,7 @@ func Reason(failed *js.Error, modules []*resource.Module) string {
 		if m := failedService.FindStringSubmatch(message); m != nil && len(m[0]) > len(known) && writtenPrefix(m[1], modules) == m[1] {
 			known = m[0]
 		}
+		known = max(known, fixedStart.FindString(message)) // the longer prefix
 		known += "…" + safeCause(failed)
 	}
 	safe := *failed

@@ -26,6 +26,11 @@ func TestScriptReason(t *testing.T) {
 		"SyntaxError: invalid character '<' looking for beginning of value": "SyntaxError: … is not valid JSON",
 		"TypeError: service auth: s3cret: EOF":                              "TypeError: service auth: … EOF",
 		"TypeError: service s3cret: s3cret":                                 "TypeError: service…",
+
+		"SyntaxError: unexpected end of JSON input":                        "SyntaxError: unexpected end of JSON input",
+		"TypeError: Invalid URL: s3cret":                                   "TypeError: Invalid URL: …",
+		`TypeError: service("auth").fetch: there is no service "auth"`:     `TypeError: service("auth").fetch: there is no service …`,
+		`TypeError: service("s3cret").fetch: there is no service "s3cret"`: "TypeError: …",
 	} {
 		if got := Reason(&js.Error{Kind: js.Throw, File: "m.ts", Line: 1, Column: 2, Message: message}, modules); got != "m.ts:1:2: "+want {
 			t.Errorf("%s: got %s, want %s", message, got, want)
