@@ -191,6 +191,9 @@ func (a *attempt) compiler() Code {
 // together with those that were found before.
 func (a *attempt) compile(ctx context.Context) (warnings []string, err error) {
 	code := a.compiler()
+	if slices.ContainsFunc(a.changes, func(c Change) bool { o, ok := c.Object.(*resource.Consumer); return ok && o.Plan != "" }) {
+		code = a.writer.Code // it knows the plans of the rate limits
+	}
 	if code == nil {
 		return nil, a.found.err()
 	}

@@ -29,6 +29,7 @@ var checks = []func(*checker){
 	(*checker).checkConditions,
 	(*checker).checkUsage,
 	(*checker).stepWarnings,
+	(*checker).planWarnings,
 	(*checker).missingServices,
 	(*checker).draftChanges,
 	(*checker).checkDenials, // needs the programs

@@ -1,0 +1,83 @@
+package check
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// planWarnings reports consumers whose plan is almost one that a rate limit lists. Other unlisted plans are normal.
+func (c *checker) planWarnings() {
+	listed := map[string][]string{}
+	for _, ch := range c.changes {
+		consumer, ok := ch.Object.(*resource.Consumer)
+		if !ok || consumer.Plan == "" {
+			continue
+		}
+		plans, known := listed[consumer.Namespace]
+		if !known {
+			plans = c.plansOf(consumer.Namespace)
+			listed[consumer.Namespace] = plans
+		}
+		if slices.Contains(plans, consumer.Plan) {
+			continue
+		}
+		if near := resource.Nearest(consumer.Plan, plans); near != "" && misspelled(consumer.Plan, near) {
+			c.warn("consumer %s: no rate limit lists the plan %s, so it gets the default limit; did you mean %s?", consumer.Name, consumer.Plan, near)
+		}
+	}
+}
+
+// misspelled reports whether two similar names differ only in case, in the order of letters, or by one extra letter.
+// Names such as tier1 and tier10, or team and test, are different plans.
+func misspelled(a, b string) bool {
+	x, y := bytes.ToLower([]byte(a)), bytes.ToLower([]byte(b))
+	slices.Sort(x)
+	slices.Sort(y)
+	if len(x) < len(y) {
+		x, y = y, x
+	}
+	i := 0
+	for i < len(y) && x[i] == y[i] {
+		i++
+	}
+	return strings.EqualFold(a, b) || len(y) > 2 && !strings.ContainsAny(a+b, "0123456789") && (i == len(x) || bytes.Equal(x[i+1:], y[i:]))
+}
+
+// plansOf returns the plans of a namespace's rate limits after the changes.
+func (c *checker) plansOf(namespace string) []string {
+	var options struct{ Plans map[string]json.RawMessage }
+	add := func(holder resource.PolicyHolder) {
+		for _, step := range holder.Steps() {
+			if step.Policy == "rate-limit" {
+				_ = json.Unmarshal(step.Options, &options) // adds to the map; tryPolicies reports errors
+			}
+		}
+	}
+	seen := map[string]bool{} // many routes have the same steps
+	stored := func(holder resource.PolicyHolder, use []byte) {
+		if bytes.Contains(use, []byte(`"plans"`)) && !seen[string(use)] && !c.changed[holder.Key()] {
+			seen[string(use)] = true
+			add(holder)
+		}
+	}
+	if n := c.table.Namespaces[namespace]; n != nil && n.Resource != nil {
+		stored(n.Resource, n.Resource.Use)
+		for _, s := range n.Services {
+			stored(s.Resource, s.Resource.Use)
+		}
+		for _, r := range n.Routes {
+			stored(r.Resource, r.Resource.Use)
+		}
+	}
+	for _, holder := range c.users {
+		if namespaceOf(holder.Key()) == namespace {
+			add(holder)
+		}
+	}
+	return slices.Sorted(maps.Keys(options.Plans))
+}
