@@ -45,6 +45,9 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Resources, error) {
 	for _, pattern := range files.Unmatched {
 		a.logger.Warn("no resource file matches", zap.String("pattern", pattern))
 	}
+	if note := manifest.Unread(patterns); note != "" {
+		a.logger.Warn(note)
+	}
 	if len(files.Passed) > 0 {
 		a.logger.Info("skipping files that list no resources", zap.Strings("files", files.Passed))
 	}

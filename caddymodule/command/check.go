@@ -74,6 +74,9 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 			return checkBackup(cmd, name, env)
 		}
 	}
+	if note := manifest.Unread(names); note != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), note)
+	}
 	files, warnings, err := try(cmd, names, env, namespace)
 	if err == nil && len(files.Kinds) == 0 && cmd.Flags().NArg() == 0 && !cmd.Flags().Changed("file") {
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")

@@ -25,6 +25,9 @@ type store interface {
 
 // apply syncs the gateway with the files, or prints the errors.
 func (d *dev) apply(ctx context.Context) {
+	if note := manifest.Unread([]string{d.dir}); note != "" {
+		d.screen.print(note)
+	}
 	began := time.Now()
 	files, results, changes, err := d.store(ctx)
 	if ctx.Err() != nil {

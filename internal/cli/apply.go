@@ -173,6 +173,9 @@ func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use 
 	if len(files.Unmatched) > 0 { // which --prune would take for a list of nothing
 		return fmt.Errorf("no file matches %s", strings.Join(files.Unmatched, ", "))
 	}
+	if note := manifest.Unread(names); note != "" {
+		fmt.Fprintln(s.stderr, note)
+	}
 	for _, name := range files.Passed {
 		fmt.Fprintf(s.stderr, "skipped: %s lists no resources\n", name)
 	}

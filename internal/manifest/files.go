@@ -44,6 +44,10 @@ func expand(patterns []string) (files []file, unmatched []string, err error) {
 // extensions are those of the files that a directory stands for, in whatever case.
 var extensions = []string{".yaml", ".yml", ".json"}
 
+func eligible(name string) bool {
+	return !strings.HasPrefix(name, ".") && slices.Contains(extensions, strings.ToLower(filepath.Ext(name)))
+}
+
 func matches(pattern string) ([]file, error) {
 	if pattern == Stdin {
 		return []file{{name: Stdin}}, nil
@@ -74,8 +78,7 @@ func within(dir string) ([]file, error) {
 	}
 	var files []file
 	for _, e := range entries {
-		hidden := strings.HasPrefix(e.Name(), ".")
-		if !e.IsDir() && !hidden && slices.Contains(extensions, strings.ToLower(filepath.Ext(e.Name()))) {
+		if !e.IsDir() && eligible(e.Name()) {
 			files = append(files, file{filepath.Join(dir, e.Name()), true})
 		}
 	}

@@ -62,7 +62,8 @@ func (l *loader) load(f file) {
 		return
 	}
 	trees, err := parse(data)
-	if f.chosen && (err != nil && !namesKind.Match(data) || err == nil && isOther(trees)) {
+	other := isOther(trees) || lookalike.MatchString(filepath.Base(f.name)) && !onlyLists(trees)
+	if f.chosen && (err != nil && !namesKind.Match(data) || err == nil && other) {
 		if !slices.Contains(ofTools[:], filepath.Base(f.name)) {
 			l.passed = append(l.passed, f.name)
 		}

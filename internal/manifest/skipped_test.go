@@ -1,0 +1,42 @@
+package manifest
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestProjectDirectory(t *testing.T) {
+	dir := unpack(t, `-- compose.yaml --
+services: {web: {image: shop}}
+-- docker-compose.prod.yml --
+services: {web: {ports: !reset []}}
+-- wrangler.json --
+{"name": "shop", "routes": ["example.com/*"]}
+-- compose-api.yaml --
+consumers: [{name: a}]
+-- .git/a.yaml --
+routes: []
+-- node_modules/a.yaml --
+routes: []
+-- chart/values.yaml --
+image: shop
+secrets: []
+-- teams/a/routes.yaml --
+routes: []
+`)
+	files, err := Reader{}.Read([]string{dir})
+	if err != nil || len(files.Resources) != 1 || len(files.Passed) != 3 {
+		t.Errorf("got %+v, %v", files, err)
+	}
+	if _, err := (Reader{}).Read([]string{dir + "/compose.yaml"}); err == nil {
+		t.Error("a named file was skipped")
+	}
+	if note := Unread([]string{dir}); !strings.Contains(note, "routes.yaml lists resources") {
+		t.Errorf("note: %q", note)
+	}
+	for _, patterns := range [][]string{{dir, dir + "/teams/*/*.yaml"}, {dir + "/teams/a"}, {dir + "/compose-api.yaml", Stdin}} {
+		if note := Unread(patterns); note != "" {
+			t.Errorf("%s: %s", patterns, note)
+		}
+	}
+}
