@@ -30,6 +30,8 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 	g.on("/module", use(fields{"module": "check"}))
 	g.on("/entry", fields{"modules": []string{"check"}})
 	g.on("/declared", use(fields{"module": "check", "guard": true}))
+	g.module("verdict", `export const requestModifier = async (ctx) => ({ no: false, yes: true, nil: null, code: 401, plain: { status: 401 } })[ctx.queryParam("v")]`)
+	g.on("/verdict", use(fields{"module": "verdict", "guard": true}))
 	g.on("/handler", use(fields{"module": "handler"}, key))
 	g.on("/later", use(key, fields{"module": "handler"}))
 	g.on("/script", fields{"service": "", "modules": []string{"handler"}})
@@ -65,6 +67,12 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		403 GET /entry?ok=1
 		402 GET /declared
 		200 GET /declared?ok=1
+		200 GET /verdict
+		500 GET /verdict?v=no
+		500 GET /verdict?v=yes
+		500 GET /verdict?v=nil
+		500 GET /verdict?v=code
+		500 GET /verdict?v=plain
 		403 GET /handler
 		200 GET /later key
 		403 GET /script

@@ -22,6 +22,8 @@ type Info struct {
 	MaxBody int64
 	// Late is true if the scripts may use ctx.waitUntil. Otherwise their background work ends with the request.
 	Late bool
+	// Guard is true for a step with guard: true.
+	Guard bool
 	// Service backs ctx.service(). It is nil for a route without a service.
 	Service *resource.Service
 	// Route backs ctx.route(). It is nil if there is no route.

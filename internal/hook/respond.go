@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
 var errUpgrade = errors.New("the response has the status 101, but the request is not a WebSocket handshake for this hook")
@@ -23,9 +24,9 @@ func (f *frame) respond(v goja.Value) error {
 	s := f.s
 	a, err := fetch.AnswerOf(s.r.Context(), v)
 	if a == nil && err == nil {
-		f.warnUnused(v)
+		return f.checkUnused(v)
 	}
-	if a == nil || err != nil {
+	if err != nil {
 		return err
 	}
 	if s.wrote {
@@ -78,15 +79,23 @@ func (s *Scope) beginStream(a *fetch.Answer) {
 	}
 }
 
-// warnUnused logs a warning if requestHandler sent nothing and returned something other than a Response, such as a
-// plain object. It warns once per VM.
-func (f *frame) warnUnused(v goja.Value) {
-	answered := f.s.wrote || f.s.status != 0
-	if f.hook != RequestHandler || answered || f.c.unused || goja.IsUndefined(v) || goja.IsNull(v) || f.responseObj != nil && v.SameAs(f.responseObj) {
-		return
+// checkUnused handles a hook that sent nothing and returned something other than a Response. A guard fails, because
+// it may have meant to reject the request. Other hooks get a warning, once per VM.
+func (f *frame) checkUnused(v goja.Value) error {
+	obj, _ := v.(*goja.Object)
+	switch {
+	case f.s.wrote || f.s.status != 0 || goja.IsUndefined(v) || obj != nil && obj == f.responseObj:
+	case f.hook == RequestModifier && f.s.info.Guard:
+		return errors.New("a guard must return a Response to reject the request, or nothing to accept it; got " + native.TypeName(v))
+	case f.c.unused || goja.IsNull(v):
+	case f.hook == RequestHandler:
+		f.c.unused = true
+		f.vm.Logger().Warn("requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)")
+	case f.hook == RequestModifier && (v.SameAs(f.c.rt.ToValue(false)) || obj != nil && (obj.ClassName() == "Error" || obj.Get("status") != nil)):
+		f.c.unused = true
+		f.vm.Logger().Warn("requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })")
 	}
-	f.c.unused = true
-	f.vm.Logger().Warn("requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)")
+	return nil
 }
 
 // pump waits until a script-generated body has been sent. It returns an error only if nothing was sent yet; later

@@ -92,8 +92,8 @@ func (s *Scope) call(vm *js.VM, hook int, result func(*frame, goja.Value) error)
 	return s.run(f, hook, result, f.context())
 }
 
-// run runs a hook to completion and passes its return value to the result callback. Except for fetchUpstream, the
-// callback is skipped if the hook returned a primitive or ctx.response(), since neither can be a Response.
+// run runs a hook to completion and passes its return value to the result callback. The callback is skipped if the
+// hook returned a primitive or ctx.response(), except for fetchUpstream and for a primitive from requestModifier.
 func (s *Scope) run(f *frame, hook int, result func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook, s.unsent = hook, false
 	ctx := f.enter(s.info.Late)
@@ -112,7 +112,8 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 	v, err := r.WaitEach(before)
 	if err == nil {
 		obj, _ := v.(*goja.Object)
-		if (obj == nil || obj == f.responseObj) && f.hook != FetchUpstream && !f.vm.Member(f.hook) {
+		verdict := f.hook == RequestModifier && obj == nil && v != nil && !goja.IsUndefined(v)
+		if (obj == nil || obj == f.responseObj) && !verdict && f.hook != FetchUpstream && !f.vm.Member(f.hook) {
 			result = nil
 		}
 		if result != nil || f.bagged() {

@@ -131,7 +131,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			if unadmitted && !next.admits {
 				denied = l.chain.Match.Denied(&state.Trace)
 			}
-			return l.chain.Source.Scripts[st.index].Serve(w, r, l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace), denied, func(w http.ResponseWriter, r *http.Request) error {
+			info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
+			info.Guard = st.class.Admits
+			return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(w http.ResponseWriter, r *http.Request) error {
 				return request.WithStatus(next.ServeHTTP(w, r))
 			})
 		}

@@ -51,6 +51,10 @@ func TestWaitUntil(t *testing.T) {
 			code: `export const requestHandler = () => ({ hello: 1 })`, want: "204 ",
 			logs: []string{"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)"},
 		},
+		"returns false": {
+			code: `export const requestModifier = () => false`, want: "200 next",
+			logs: []string{"requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })"},
+		},
 		"returns its response": {code: `export const requestHandler = (ctx) => ctx.response().cookie("a", "b")`, want: "204 "},
 		"nobody waits": {
 			code: `export const requestModifier = () => { fetch(URL) }`, want: "200 next",
