@@ -247,7 +247,11 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	case o.Logout:
 		return c.logOut(w, r)
 	}
+	earlier := len(w.Header()["Set-Cookie"])
 	claims, err := c.authenticate(w, r)
+	if renewed := w.Header()["Set-Cookie"][earlier:]; len(renewed) > 0 {
+		w = newRenewalWriter(w, renewed)
+	}
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}

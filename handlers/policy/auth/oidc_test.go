@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/cookiejar"
 	"net/http/httptest"
@@ -35,6 +36,7 @@ func (s testSecrets) Secret(_ context.Context, _, name string) (string, bool, er
 type shop struct {
 	*httptest.Server
 	policy *OIDC
+	header http.Header // of the page
 }
 
 func newShop(t *testing.T, issuer string, options string) *shop {
@@ -55,6 +57,7 @@ func newRoute(t *testing.T, env *policy.Env, issuer, options string) *shop {
 		repl := caddy.NewReplacer()
 		r = caddyhttp.PrepareRequest(r, repl, w, nil)
 		err := handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+			maps.Copy(w.Header(), s.header)
 			_, err := fmt.Fprint(w, repl.ReplaceAll("{http.auth.user.id}", ""), " ", r.Header.Get("X-Email"), " ", r.Header.Get("Cookie"))
 			return err
 		}))

@@ -14,12 +14,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/crypto/chacha20poly1305"
 
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 )
 
@@ -181,4 +183,34 @@ func (c cookies) setParts(w http.ResponseWriter, r *http.Request, text string) {
 // strip removes the cookies from a request, because the upstream could replay them.
 func (c cookies) strip(r *http.Request) {
 	dropCookies(r, 0, func(name string) bool { return name == c.name || strings.HasPrefix(name, c.name+".") })
+}
+
+// renewalWriter writes a response that carries a renewed session.
+type renewalWriter struct {
+	httpwriter.Interceptor
+	cookies []string
+}
+
+func newRenewalWriter(w http.ResponseWriter, cookies []string) *renewalWriter {
+	rw := &renewalWriter{cookies: slices.Clone(cookies)}
+	rw.ResponseWriter, rw.Hook = w, rw
+	rw.BeforeHeader(0) // error responses do not pass this writer
+	return rw
+}
+
+// BeforeHeader restores the cookies if a later handler has replaced them. It also forbids caching, because a shared
+// cache may serve Set-Cookie to other clients (RFC 9111, 7.3).
+func (w *renewalWriter) BeforeHeader(int) {
+	header := w.Header()
+	for _, cookie := range w.cookies {
+		if !slices.Contains(header["Set-Cookie"], cookie) {
+			header["Set-Cookie"] = append(slices.Clip(header["Set-Cookie"]), cookie)
+		}
+	}
+	for name := range header {
+		if strings.HasSuffix(name, "-Cache-Control") || name == "Surrogate-Control" {
+			delete(header, name)
+		}
+	}
+	header.Set("Cache-Control", "no-store")
 }

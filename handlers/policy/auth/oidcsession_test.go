@@ -2,6 +2,7 @@ package auth
 
 import (
 	"crypto/elliptic"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -35,6 +36,23 @@ func (s *shop) change(b browser, fn func(*session)) {
 		b.t.Fatal(err)
 	}
 	b.Jar.SetCookies(at, w.Result().Cookies()) //nolint:bodyclose // it has none
+}
+
+func TestRenewedSessionIsSentAndNotCached(t *testing.T) {
+	s, b := newShop(t, openid.New(t).URL, ""), newBrowser(t)
+	s.header = http.Header{"Cache-Control": {"public"}, "Cdn-Cache-Control": {"max-age=60"}, "Set-Cookie": {"app=1"}}
+	b.want(html, b.back(s.URL), 303, s.URL)
+	s.change(b, func(s *session) { s.Renew = time.Time{} })
+	for _, want := range []string{"2 [no-store] []", "1 [public] [max-age=60]"} {
+		res, err := b.Get(s.URL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+		if got := fmt.Sprint(len(res.Cookies()), res.Header["Cache-Control"], res.Header["Cdn-Cache-Control"]); got != want {
+			t.Errorf("cookies and cache headers: got %s, want %s", got, want)
+		}
+	}
 }
 
 func TestOIDCRenewal(t *testing.T) {
