@@ -36,26 +36,31 @@ func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation)
 	if plain, err := url.QueryUnescape(encoded); err == nil && !utf8.ValidString(plain) {
 		violations = append(violations, violation{s.part, "must be valid UTF-8"})
 	}
-	if violations = append(violations, s.checkFields(fields)...); violations != nil {
-		return violations
-	}
-	return s.checkBrackets(fields)
+	return append(violations, s.checkForm(fields)...)
 }
 
-// checkBrackets checks fields as Express 4, PHP and Rails read them: an undeclared a[] or a[b] is a part of a.
-func (s *partSchema) checkBrackets(fields map[string][]string) []violation {
+// checkForm checks fields as sent, then as Express 4, PHP and Rails read them: an undeclared a[] or a[b] is a part of a.
+func (s *partSchema) checkForm(fields map[string][]string) []violation {
+	if violations := s.checkFields(fields); violations != nil {
+		return violations
+	}
 	var read map[string][]string
 	var styles map[string]serialization
 	for key, texts := range fields {
 		normal := request.BracketName(key)
 		name, _, _ := strings.Cut(normal, "[")
-		if s.properties[key] != nil || s.properties[name] == nil || key == normal && s.styles[name].Style == "deepObject" {
+		member := key != name && s.properties[name] == nil && s.isMember(name) && !s.isMember(key)
+		if s.properties[key] != nil || s.properties[name] == nil && !member || key == normal && s.styles[name].Style == "deepObject" {
 			continue
 		}
 		if read == nil {
 			read, styles = maps.Clone(fields), maps.Clone(s.styles)
 		}
-		styles[name] = serialization{Style: "deepObject", Explode: new(bool)}
+		if member {
+			normal = name
+		} else {
+			styles[name] = serialization{Style: "deepObject", Explode: new(bool)}
+		}
 		if key != normal {
 			read[normal] = append(read[normal], texts...)
 			delete(read, key)
@@ -67,6 +72,16 @@ func (s *partSchema) checkBrackets(fields map[string][]string) []violation {
 	deep := *s
 	deep.styles = styles
 	return deep.checkFields(read)
+}
+
+// isMember reports whether a field is a scalar or a list in an exploded object.
+func (s *partSchema) isMember(field string) bool {
+	for name, style := range s.styles {
+		if p := s.properties[name]; style.spreads(s.part) && slices.Contains(p.names(), field) {
+			return !p.property(field).isObject()
+		}
+	}
+	return false
 }
 
 // escapeReserved encodes the semicolons in the fields with allow_reserved. Some upstreams split there, so one that is
@@ -102,7 +117,7 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 	for range maxParts + 1 {
 		part, err := reader.NextRawPart()
 		if err == io.EOF { //nolint:errorlint // a truncated body gives a wrapped io.EOF
-			return s.checkFields(fields)
+			return s.checkForm(fields)
 		}
 		if err != nil || part.FormName() == "" || len(part.Header["Content-Disposition"]) != 1 {
 			return invalid
@@ -132,6 +147,16 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 // isFile reports whether the schema takes a field for binary data, or says nothing about it.
 func (s *partSchema) isFile(name string) bool {
 	p := s.property(name)
+	if keys := strings.SplitN(request.BracketName(name), "[", maxBrackets); s.properties[name] == nil && s.properties[keys[0]] != nil {
+		p = s.properties[keys[0]]
+		for _, key := range keys[1:] {
+			if p.is("array") {
+				p = p.items()(0)
+			} else {
+				p = p.property(strings.TrimSuffix(key, "]"))
+			}
+		}
+	}
 	if p.is("array") {
 		p = p.items()(0)
 	}

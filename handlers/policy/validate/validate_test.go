@@ -85,6 +85,9 @@ func TestQuery(t *testing.T) {
 			"a=1&b=true&c=1&c=2": "", "a=x": "query.a must be an integer", "b=1": "query.b must be", "c=3": "query.c[0] must be one of",
 			"c[]=1&c[]=2&z[]=x": "", "c[]=3": "query.c[0] must be one of", "[a]=x": "query.a must", "a[b]c=1": "query.a must", "a=1&a[]=x": "query.a must",
 		},
+		`{query: {properties: {o: {properties: {max: {type: integer, maximum: 9}}}}}, styles: {query.o: {}}}`: {
+			"max[]=99": "query.o.max must be at most 9", "max=1&z[]=99": "",
+		},
 		`query: {additionalProperties: {type: integer}, properties: {s: {}}}`: {"a=1&s=x": "", "a=x": "query.a must be an integer"},
 		`{query: {properties: {f: {maxLength: 9}, n: {type: integer}, s: {}}}, styles: {query.f: {allow_reserved: true}}}`: {
 			"f=a==1;b=2&n=1": "", "f=a;123456789": "query.f must", "s=a;b": "must be a valid query", "f=a;n=x": "must be a valid query", "f;a=1": "must be a valid query",
@@ -222,6 +225,8 @@ func TestContent(t *testing.T) {
 		{urlEncoded, "", "body.n is required"},
 		{urlEncoded + "; charset=latin1", "n=1", "415"},
 		{multi, form(n, "file; filename=a.png\r\n\r\n\xff\x00", "meta\r\n\r\n{\"k\": 1}"), ""},
+		{multi, form(n, "\"tags[]\"\r\n\r\na", "\"meta[k]\"\r\n\r\n1"), ""},
+		{multi, form(n, "\"tags[]\"\r\n\r\nc"), "body.tags[0] must be one of"},
 		{multi, form(n, "meta; filename=blob\r\n\r\n{}"), "body.meta.k is required"},
 		{multi, form(n, "note; filename=a\r\n\r\ntoo long"), "body.note must have at most"},
 		{multi, form(n, "note\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n=41"), "Content-Transfer-Encoding"},
