@@ -61,5 +61,8 @@ func checkHash(kind string, hash, value *string) (errs []error) {
 
 // hashClaim makes a hash that of one resource only. It is also how that is found by its text.
 func hashClaim(hash string) []Claim {
+	if hash == "" { // validation reports it
+		return nil
+	}
 	return []Claim{{Field: "hash", Token: hash, Text: "of this text"}}
 }
