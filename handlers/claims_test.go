@@ -66,18 +66,24 @@ func TestClaimNames(t *testing.T) {
 		})
 	}
 	for condition, want := range map[string]int{
-		"{http.auth.user.realm_access.roles}.contains('admin')":           403,
-		"{http.auth.user.realm_access.roles}.contains('seller')":          200,
-		"!{http.auth.user.resource_access.other.roles}.contains('buyer')": 403, // the token has no such claim
-		"{http.auth.user.a.c.d} == true":                                  403,
-		"{http.auth.user.a.c.d} != true":                                  200,
-		"{http.auth.user.a.c.d} == 'true'":                                403,
-		"{http.auth.user.a.c.d} in ['true', 1]":                           403,
-		"{http.auth.user.exp} > 1 && 0.5 < {http.auth.user.exp}":          403,
-		"{http.auth.user.id} in [0, null]":                                200,
-		"{http.auth.user.missing} == false":                               200,
-		"{http.auth.user.missing} < 3":                                    400,
-		"{http.auth.user.missing} == null && {header.X-No} == null":       403,
+		"{http.auth.user.realm_access.roles}.contains('admin')":                   403,
+		"{http.auth.user.realm_access.roles}.contains('seller')":                  200,
+		"!{http.auth.user.resource_access.other.roles}.contains('buyer')":         403, // the token has no such claim
+		"{http.auth.user.exp} > {http.auth.user.https://shop.test/profile.level}": 403,
+		"int({http.auth.user.exp}) == {http.auth.user.exp}":                       403,
+		"{http.auth.user.a.c.d} && method('GET')":                                 403,
+		"!{http.auth.user.a.c.d}":                                                 200,
+		"{http.auth.user.a} != null && {http.auth.user.a} != ''":                  403,
+		"'own' in {http.auth.user.https://shop.test/roles}":                       403,
+		"{http.auth.user.a.c.d} == true":                                          403,
+		"{http.auth.user.a.c.d} != true":                                          200,
+		"{http.auth.user.a.c.d} == 'true'":                                        403,
+		"{http.auth.user.a.c.d} in ['true', 1]":                                   403,
+		"{http.auth.user.exp} > 1 && 0.5 < {http.auth.user.exp}":                  403,
+		"{http.auth.user.id} in [0, null]":                                        200,
+		"{http.auth.user.missing} == false":                                       200,
+		"{http.auth.user.missing} < 3":                                            400,
+		"{http.auth.user.missing} == null && {header.X-No} == null":               403,
 	} {
 		if status, _ := pass(t, "sub", nil, resource.Step{Policy: "caddy", Options: json.RawMessage(`"error 403"`), When: condition}); status != want {
 			t.Errorf("when %s: got %d", condition, status)

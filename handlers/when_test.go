@@ -59,10 +59,43 @@ func TestWhen(t *testing.T) {
 func TestWhenBrackets(t *testing.T) {
 	step := resource.Step{Policy: "ip", Options: json.RawMessage(`{"deny": "192.0.2.1"}`), When: "{query.a} == 'x'"}
 	for query, want := range map[string]int{
-		"a[]=x": 403, "a%5B0%5D=x": 403, "[a]=x": 403, "a=y&a[]=x": 403, "a[]=y": 200, "ab[]=x": 200, "b[a]=x": 200, "[]=x&]": 200,
+		"a[]=x": 403, "b=1;a[]=x": 403, "a%5B0%5D=x": 403, "[a]=x": 403, "a=y&a[]=x": 403, "a[]=y": 200, "ab[]=x": 200, "b[a]=x": 200, "[]=x&]": 200,
 	} {
 		if w := through(t, httptest.NewRequest("GET", "/?"+query, nil), "192.0.2.1", step); w.Code != want {
 			t.Errorf("%s: got %d, want %d", query, w.Code, want)
+		}
+	}
+}
+
+func TestWhenValues(t *testing.T) {
+	for when, cookies := range map[string]map[string]int{
+		"{cookie.a}.startsWith('x@')": {
+			"a=x%40y": 403, `a="x%40"`: 403, "a= x@": 403, "a=x@é": 403, "a=x@" + strings.Repeat(";", 3001): 403, "a=y%40; b=é": 200, "": 200,
+		},
+		"{cookie.a} != 'x'":       {"a=x": 200, `b=%41; a="x"`: 200, "A=x": 403},
+		"{cookie.a} == ''":        {"a=s%3A1": 200},
+		"{cookie.a} > {cookie.b}": {"a=1000; b=200": 403, "a=30; b=200": 200, "a=2031-01-01; b=2030-12-31": 403},
+		"{cookie.a} > 100":        {"a=NaN": 500},
+		"{port} == '81' && {port} == 81 && {port} in ['', 81]": {"": 403},
+	} {
+		for cookie, want := range cookies {
+			r := httptest.NewRequest("GET", "http://example.com:81/", nil)
+			r.Header.Set("Cookie", cookie)
+			if w := through(t, r, "192.0.2.1", resource.Step{Policy: "ip", Options: json.RawMessage(`{"deny": "192.0.2.1"}`), When: when}); w.Code != want {
+				t.Errorf("%s with %.30s: got %d, want %d", when, cookie, w.Code, want)
+			}
+		}
+	}
+}
+
+func TestWhenNeverMatches(t *testing.T) {
+	p := testPolicies(t)
+	for when, want := range map[string]int{
+		"path('admin/*')": 1, `path('/a', "b")`: 1, "host('a.test:80')": 1, "host('https://a.test')": 1, "{method} in ['post']": 1, "{header.Host} == 'a'": 1,
+		"path('/a,b', '*.js') && host('a.test', 'fe80::1') && {method} == 'GET' && path_regexp('a')": 0,
+	} {
+		if got := p.Warnings([]resource.Step{{Module: "m", When: when}}, []string{"m"}, nil); len(got) != want {
+			t.Errorf("%s: got %q, want %d warnings", when, got, want)
 		}
 	}
 }

@@ -153,7 +153,8 @@ func (d dice) respellQuery() respelling {
 	swap, action, mode := d.oneIn(2), roll(d, "view", "view", "delete", ""), roll(d, "read", "read", "edit")
 	repeated := respelling{name: "repeated parameter", apply: func(w *wire) { w.query = join(w.query, "&", "action="+action, swap) }}
 	cookie := respelling{name: "repeated cookie", apply: func(w *wire) { w.cookie = join(w.cookie, "; ", "mode="+mode, swap) }}
-	return roll(d, repeated, repeated, repeated, repeated, cookie, cookie,
+	escaped := respelling{name: "escaped cookie", apply: func(w *wire) { w.cookie = strings.ReplaceAll(w.cookie, "i", "%69") }}
+	return roll(d, repeated, repeated, repeated, repeated, cookie, escaped,
 		respelling{"other parameter", true, func(w *wire) { w.query = join(w.query, "&", "page=2", swap) }},
 		respelling{name: "semicolon in query", apply: func(w *wire) { w.query = join(w.query, ";", "action="+action, swap) }},
 		edit("encoded value", "=d", "=%64"), edit("encoded name", "action", "%61ction"), edit("upper-case name", "action", "Action"),

@@ -88,5 +88,5 @@ func (st *linted) lint(where policy.LintContext) (warnings []string) {
 	if where.Routed != nil && !st.identified && strings.Contains(st.When, "{http.auth.user.") {
 		warnings = append(warnings, "has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
 	}
-	return warnings
+	return append(warnings, lintComparisons(st.When)...)
 }

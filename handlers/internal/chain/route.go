@@ -33,7 +33,27 @@ func (s *Set) TryCondition(when string) (warnings []string, _ error) {
 	if name := setByChain.FindString(when); name != "" {
 		warnings = append(warnings, "is evaluated before the steps, so "+name+" is empty unless the site sets it: put the condition on a step")
 	}
-	return warnings, nil
+	return append(warnings, lintComparisons(when)...), nil
+}
+
+// deadComparisons lists comparisons that no ordinary request satisfies. A guard that depends on one never runs.
+var deadComparisons = []struct {
+	pattern *regexp.Regexp
+	warning string
+}{
+	{regexp.MustCompile(`\bpath\(('[^']*',|"[^"]*",|\s)*['"][\w^]`), "tests a path that never matches: begin it with / or *"},
+	{regexp.MustCompile(`\bhost\([^)]*['"][\w.*-]+:(\d+['"]|//)`), "tests a host that never matches: omit the scheme and port"},
+	{regexp.MustCompile(`\{method\}\s*([!=]=|in)[\s\[]*['"][a-z]`), "compares {method} with a lower-case name: write it in upper case"},
+	{regexp.MustCompile(`\{header\.[Hh]ost\}`), "reads {header.Host}, which is always empty: write {host}"},
+}
+
+func lintComparisons(when string) (warnings []string) {
+	for _, dead := range deadComparisons {
+		if dead.pattern.MatchString(when) {
+			warnings = append(warnings, dead.warning)
+		}
+	}
+	return warnings
 }
 
 // Holds evaluates the condition of a route. It sets no placeholder, because the route may be a candidate's.

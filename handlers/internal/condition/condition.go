@@ -147,12 +147,23 @@ func (c *Condition) inspect(e ast.Expr) error {
 		return fmt.Errorf("%s cannot be used here", strings.Trim(name, "_@"))
 	case name == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
 		readWith(listFunc, args[1])
-	case hasLiteral(args, types.BoolType, types.IntType, types.UintType, types.DoubleType) && !hasLiteral(args, types.StringType):
+	case needsTypes(name, args) && !hasLiteral(args, types.StringType):
 		readWith(typedFunc, args...)
 	case hasLiteral(args, types.NullType): // an unset placeholder equals both '' and null
 		readWith(nullableFunc, args...)
+	case hasLiteral(args, types.StringType) && !needsTypes(name, args) && name != "_?_:_":
+		readWith(stringFunc, args...)
 	}
 	return nil
+}
+
+// needsTypes reports whether an operation is one on booleans or numbers.
+func needsTypes(operator string, args []ast.Expr) bool {
+	return slices.Contains([]string{"_&&_", "_||_", "!_", "_<_", "_<=_", "_>_", "_>=_"}, operator) ||
+		hasLiteral(args, types.BoolType, types.IntType, types.UintType, types.DoubleType) ||
+		slices.ContainsFunc(args, func(e ast.Expr) bool {
+			return slices.Contains([]string{"int", "double", "size"}, e.AsCall().FunctionName())
+		})
 }
 
 // readWith replaces the function that reads the placeholders among args.

@@ -3,6 +3,7 @@ package condition
 import (
 	"crypto/x509/pkix"
 	"errors"
+	"math"
 	"net/http"
 	"reflect"
 	"strconv"
@@ -24,8 +25,9 @@ const (
 	requestVar      = caddyhttp.CELRequestVarName
 	placeholderFunc = caddyhttp.CELPlaceholderFuncName // returns '' for an unset placeholder
 	nullableFunc    = "ph_or_null"
-	typedFunc       = "ph_typed" // for comparisons with a boolean or a number, which no string equals
-	listFunc        = "ph_list"  // for the right side of in
+	typedFunc       = "ph_typed"  // for comparisons with a boolean or a number, which no string equals
+	stringFunc      = "ph_string" // for comparisons with a string, which the number in {port} never equals
+	listFunc        = "ph_list"   // for the right side of in
 )
 
 var requestType = sync.OnceValue(func() *cel.Type { return cel.OpaqueType("http.Request") })
@@ -51,7 +53,7 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 		}))
 	}
 	all := []cel.EnvOption{cel.ClearMacros(), cel.Variable(requestVar, requestType())}
-	for name, unset := range map[string]ref.Val{placeholderFunc: types.String(""), nullableFunc: types.NullValue, typedFunc: types.NullValue} {
+	for name, unset := range map[string]ref.Val{placeholderFunc: types.String(""), stringFunc: types.String(""), nullableFunc: types.NullValue, typedFunc: types.NullValue} {
 		all = append(all, function(name, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
 			switch value := in.placeholder(string(key.(types.String))).(type) {
 			case nil:
@@ -66,6 +68,9 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			case pkix.Name:
 				return types.String(value.String())
 			default:
+				if name == stringFunc {
+					return types.String(caddy.ToString(value))
+				}
 				return types.DefaultTypeAdapter.NativeToValue(value)
 			}
 		}))
@@ -96,7 +101,7 @@ func typed(text string) ref.Val {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return types.Int(n)
 	}
-	if n, err := strconv.ParseFloat(text, 64); err == nil {
+	if n, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(n) {
 		return types.Double(n)
 	}
 	return types.String(text)
@@ -124,6 +129,11 @@ func (in input) placeholder(key string) any {
 		return in.r.Method
 	}
 	value, _ := in.r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get(key)
+	if name, ofUser := strings.CutPrefix(key, "http.auth.user."); ofUser && value == "" {
+		if claims, ok := request.StateOf(in.r).User.(interface{ Opaque(name string) string }); ok {
+			return claims.Opaque(name)
+		}
+	}
 	return value
 }
 

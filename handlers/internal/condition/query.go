@@ -43,12 +43,8 @@ func wellFormed(raw string, names []string) (string, error) {
 			continue
 		}
 		for piece := range strings.SplitSeq(pair, ";") {
-			name, _, _ := strings.Cut(piece, "=")
-			if decoded, err := url.QueryUnescape(name); err == nil {
-				name = decoded
-			}
-			if slices.Contains(names, name) {
-				return "", malformedQueryError{name}
+			if i := slices.IndexFunc(names, func(name string) bool { return setsParam(piece, name) }); i >= 0 {
+				return "", malformedQueryError{names[i]}
 			}
 		}
 	}

@@ -43,8 +43,12 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 			if name, ok := request.ParamName(key); ok {
 				return request.ParamValue(as.Param(name)), true
 			}
+			if name, ok := strings.CutPrefix(key, cookiePrefix); ok && as.Nth > 0 {
+				values := cookieReadings(r, name)
+				return values[min(as.Nth, len(values))-1], true
+			}
 			if strings.HasPrefix(key, "http.request.uri") || strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path ||
-				strings.HasPrefix(key, headerPrefix) || strings.HasPrefix(key, cookiePrefix) {
+				strings.HasPrefix(key, headerPrefix) {
 				return other.Get(key)
 			}
 			return actual.Get(key)

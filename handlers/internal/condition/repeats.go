@@ -75,20 +75,34 @@ func (c *Condition) Repeats(r *http.Request) (most int) {
 		most = max(most, len(r.Header[name]))
 	}
 	for _, name := range c.reads.cookies {
-		count := 0
-		for _, line := range r.Header["Cookie"] {
-			for pair := range strings.SplitSeq(line, ";") {
-				if strings.EqualFold(cookieName(pair), name) {
-					count++
-				}
-			}
-		}
-		most = max(most, count)
+		most = max(most, len(cookieReadings(r, name)))
 	}
 	if most < 2 {
 		return 0
 	}
 	return most
+}
+
+// cookieReadings returns the values that upstreams may read for a cookie, at least one. Express and PHP decode values.
+// Go ignores malformed cookies, and names in another letter case.
+func cookieReadings(r *http.Request, name string) (values []string) {
+	for pair := range strings.SplitSeq(strings.Join(r.Header["Cookie"], ";"), ";") {
+		if _, value, _ := strings.Cut(pair, "="); strings.EqualFold(cookieName(pair), name) {
+			value = strings.Trim(strings.TrimSpace(value), `"`)
+			values = append(values, value)
+			if decoded, err := url.PathUnescape(value); err == nil && decoded != value {
+				values = append(values, decoded)
+			}
+		}
+	}
+	strict := ""
+	if cookie, err := r.Cookie(name); err == nil {
+		strict = cookie.Value
+	}
+	if !slices.Contains(values, strict) {
+		values = slices.Insert(values, 0, strict)
+	}
+	return values
 }
 
 // countParam counts the values of a query parameter, and reports whether one has its name in another spelling. That

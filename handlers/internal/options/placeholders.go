@@ -41,8 +41,8 @@ func CheckPlaceholders(text string) error {
 	return nil
 }
 
-// PlaceholderName matches a placeholder as Caddy finds it in an expression.
-var PlaceholderName = regexp.MustCompile(`\{[a-zA-Z][\w.-]+\}`)
+// PlaceholderName matches a placeholder as Caddy finds it in an expression, or one for a claim such as cognito:groups.
+var PlaceholderName = regexp.MustCompile(`\{(?:http\.auth\.user\.[\w.:/-]+|[a-zA-Z][\w.-]+)\}`)
 
 // conditionalPlaceholders matches the placeholders that only some requests have.
 var conditionalPlaceholders = regexp.MustCompile(`^\{http\.(auth|dgate|error|matchers|regexp|reverse_proxy|vars|request\.(tls|cookie|local))\.`)

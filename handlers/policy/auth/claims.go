@@ -121,6 +121,15 @@ func claimString(value any) (text string, ok bool) {
 	return text, !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
+// Opaque formats a claim that has no placeholder value, such as an object, so that conditions see that it is set.
+func (c claimSet) Opaque(name string) string {
+	claim := lookupClaim(c, name)
+	if _, ok := claimString(claim); ok || claim == nil {
+		return ""
+	}
+	return fmt.Sprint(claim)
+}
+
 // List returns the items of a list claim, or of a claim with scopes, for the operator in of conditions.
 func (c claimSet) List(name string) (items []string) {
 	claim := lookupClaim(c, name)

@@ -12,7 +12,7 @@ function describe(req, res, method, path) {
     "X-Method": method,
     "X-Path": path,
     "X-Action": encodeURIComponent([req.query.action ?? ""].flat().at(-1)),
-    "X-Mode": [...(req.get("Cookie") ?? "").matchAll(/\bmode=(\w*)/g)].at(-1)?.[1] ?? "",
+    "X-Mode": decodeURIComponent([...(req.get("Cookie") ?? "").matchAll(/\bmode=([\w%]*)/g)].at(-1)?.[1] ?? ""),
     "X-User": req.get("X-User") ?? "",
     "Cache-Control": "max-age=600",
     Vary: "Cookie",
