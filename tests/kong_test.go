@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -133,7 +134,11 @@ plugins:
 // importKong runs the import of a file, and returns its exit code and output.
 func (g *gateway) importKong(text string, args ...string) (int, string) {
 	g.t.Helper()
-	file := filepath.Join(g.t.TempDir(), "kong.yml")
+	return g.importKongAt(filepath.Join(g.t.TempDir(), "kong.yml"), text, args...)
+}
+
+func (g *gateway) importKongAt(file, text string, args ...string) (int, string) {
+	g.t.Helper()
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		g.t.Fatal(err)
 	}
@@ -346,5 +351,40 @@ func TestImportKongKeepsOwnRoute(t *testing.T) {
 		if response.Status != http.StatusOK || strings.Contains(response.Body, "YTpi") || g.do(harness.Request{URL: "/mine"}).Status != http.StatusUnauthorized {
 			t.Errorf("import %s:\n%s", version, response)
 		}
+	}
+}
+
+// A credential that is removed from the file must not stay valid in the steps that have moved to other routes.
+func TestImportKongRevokesLogins(t *testing.T) {
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	const ada = `{username: ada, basicauth_credentials: [{username: ada, password: b}], jwt_secrets: [{key: ada, secret: ` + kongSecret + `}]}`
+	const limited = `{name: a, paths: [/a], plugins: [{name: rate-limiting, config: {hour: 99}}]}`
+	bob := strings.ReplaceAll(ada, "ada", "bob")
+	for plugin, credential := range map[string]string{"basic-auth": "Basic YWRhOmI=", "jwt": strings.TrimPrefix(kongToken("ada", kongSecret), "Authorization: ")} {
+		g, file := startGateway(t, caddyfile), filepath.Join(t.TempDir(), "kong.yml")
+		for i, c := range [][2]string{{"{name: a, paths: [/a]}, {name: old, paths: [/old]}", ada + ", " + bob}, {limited, ada + ", " + bob}, {limited, bob}} {
+			code, out := g.importKongAt(file, `{_format_version: "3.0", consumers: [`+c[1]+`],
+  services: [{name: s, url: "`+up.URL+`", plugins: [{name: `+plugin+`}], routes: [`+c[0]+`]}]}`)
+			if i == 0 {
+				g.cli("route", "create", "mine", "paths=/mine", "service=s")
+			}
+			for _, path := range []string{"/a", "/old", "/mine"} {
+				status := g.do(harness.Request{URL: path, Header: http.Header{"Authorization": {credential}}}).Status
+				if removed := c[1] == bob; (status != http.StatusOK) != removed || (code == 2) != removed {
+					t.Errorf("%s, import %d: exit code %d, and %s responds %d\n%s", plugin, i, code, path, status, out)
+				}
+			}
+		}
+	}
+}
+
+func TestImportKongReplacesRepeatedHeader(t *testing.T) {
+	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["X-A"] = []string{"1", "2"} }))
+	t.Cleanup(up.Close)
+	g := startGateway(t, caddyfile)
+	_, out := g.importKong(`{_format_version: "3.0", services: [{url: "` + up.URL + `", routes: [{paths: [/]}]}],
+  plugins: [{name: response-transformer, config: {replace: {headers: ["x-a:$1 z", "x-b:z"]}}}]}`)
+	if response := g.do(harness.Request{URL: "/"}); strings.Join(response.Header["X-A"], ",") != "$1 z" || response.Header["X-B"] != nil {
+		t.Errorf("%s\n%s", out, response)
 	}
 }

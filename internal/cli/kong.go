@@ -167,6 +167,7 @@ func (im *importer) storeKong(cmd *cobra.Command, source string, files []kong.Fi
 	if err := target.checkUnsetKeys(result); err != nil {
 		return nil, err
 	}
+	target.usernames = result.Usernames
 	change, err := im.reconcile(cmd.Context(), target, result.Objects)
 	if err != nil {
 		return nil, err

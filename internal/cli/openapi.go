@@ -64,6 +64,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		service, ok := target.Stored(key).(*resource.Service)
 		return im.prune && target.Owns(key) && (!ok || !found.Edited(service))
 	}
+	found.SkipForeign(routes, target.Foreign)
 	again := found.Merge(routes, follows)
 	if !target.namespace.DenyByDefault { // which closes such routes
 		if err := found.CheckSecurity(routes, target.Owns); err != nil {

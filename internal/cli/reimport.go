@@ -22,6 +22,7 @@ type importTarget struct {
 	namespace *resource.Namespace
 	exists    bool
 	stored    []resource.Object
+	usernames map[string]string
 }
 
 func newNamespace(name string) *resource.Namespace {
@@ -115,7 +116,10 @@ func (im *importer) reconcile(ctx context.Context, t *importTarget, imported []r
 	if err != nil {
 		return nil, err
 	}
-	p := t.Plan(imported, reimport.Options{Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed})
+	p, err := t.Plan(imported, reimport.Options{Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed, Usernames: t.usernames})
+	if err != nil {
+		return nil, err
+	}
 	if !t.exists {
 		p.Put = slices.Insert(p.Put, 0, resource.Object(t.namespace))
 	}

@@ -192,4 +192,44 @@ func TestImportForgottenSecurity(t *testing.T) {
 	sh.save(t, "api.yml", head+", /b: {get: {}}}}")
 	sh.prints(t, "import FILES/api.yml", 1, "get-b would have no authentication")
 	sh.prints(t, "import FILES/api.yml --security", 0, "+ route default/get-b")
+
+	basic := strings.Replace(head, "type: apiKey, in: header, name: K", "type: http, scheme: basic", 1)
+	sh.save(t, "api.yml", basic+", /b: {get: {security: []}}}}")
+	sh.prints(t, "import FILES/api.yml -n basic --security", 2, "responds 501")
+	sh.prints(t, "import FILES/api.yml -n basic --prune", 1, "get-a would have no authentication")
+	for _, name := range []string{"b", "c"} {
+		sh.save(t, "api.yml", basic+", /"+name+": {get: {}}}}")
+		sh.prints(t, "import FILES/api.yml -n basic", 1, "get-"+name+" would have no authentication")
+	}
+}
+
+func TestImportNameOfOtherImport(t *testing.T) {
+	const head = `{_format_version: "3.0", routes: [{name: NAME, paths: [/NAME/a, /NAME/b]}, {name: NAME2, paths: [/NAME/c]}`
+	sh := newShell(t, nil)
+	for kind, rest := range map[string]string{
+		"route":    `, {name: admin, paths: [/NAME/admin]}]}`,
+		"service":  `], services: [{host: NAME}]}`,
+		"module":   `], plugins: [{name: request-transformer, config: {add: {querystring: ["a:NAME"]}}}]}`,
+		"secret":   `], plugins: [{name: request-transformer, config: {add: {headers: ["Authorization:NAME"]}}}]}`,
+		"consumer": `], consumers: [{username: ada, acls: [{group: NAME}]}]}`,
+	} {
+		sh.save(t, "one.yml", strings.ReplaceAll(head+rest, "NAME", "one"))
+		sh.save(t, "two.yml", strings.ReplaceAll(head+rest, "NAME", "two"))
+		sh.must(t, "import FILES/one.yml -n "+kind)
+		sh.prints(t, "import FILES/two.yml -n "+kind, 1, kind+" "+kind+"/", "would replace a different one")
+	}
+	sh.save(t, "one.yml", apiFile("One", "http://a", "/a: {get: {parameters: [{name: q, in: query, required: true, schema: {type: integer}}]}}"))
+	sh.save(t, "two.yml", apiFile("Two", "http://b", "/a: {get: {}}, /b: {get: {}}"))
+	sh.must(t, "import FILES/one.yml")
+	sh.prints(t, "import FILES/two.yml", 2, "paths./a is skipped", "+ route default/get-b", "!~ route")
+}
+
+func TestImportRenumberedConsumer(t *testing.T) {
+	sh := newShell(t, map[string]string{"kong.yml": `{_format_version: "3.0", consumers: [{username: α}, {username: β}]}`})
+	sh.must(t, "import FILES/kong.yml", "consumer set consumer plan=gold", "key create mine consumer=consumer")
+	sh.prints(t, "import FILES/kong.yml", 0, "nothing to change")
+	sh.save(t, "kong.yml", `{_format_version: "3.0", consumers: [{username: β}]}`)
+	sh.prints(t, "import FILES/kong.yml", 1, "key default/mine would pass to another username")
+	sh.must(t, "key delete mine", "import FILES/kong.yml")
+	sh.prints(t, "consumer get consumer", 0, "β", "!gold")
 }

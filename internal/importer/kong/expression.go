@@ -186,6 +186,9 @@ func (p predicate) convert(lower bool) string {
 	expr := anchored(comparison, literalRegexp(p.value))
 	if p.operator == "~" {
 		if expr = p.value; p.field == "http.path" {
+			if rule, _ := regexpRule(expr); strings.Trim(rule.missed, "/") != "" { // the gateway itself checks both readings of %2F
+				return ""
+			}
 			expr = matchDelimiters(expr)
 		}
 	}

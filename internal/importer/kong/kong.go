@@ -83,6 +83,8 @@ type Result struct {
 	Positions map[resource.Object]Position
 	// UnsetKeys has, by consumer, a variable without a value that should hold one of its keys.
 	UnsetKeys map[string]string
+	// Usernames has the username, or else the custom ID, of each consumer, by its name.
+	Usernames map[string]string
 
 	sources map[resource.Key]string // the variable that holds the whole value of a key or secret
 }

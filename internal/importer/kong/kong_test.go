@@ -124,7 +124,10 @@ func TestPaths(t *testing.T) {
 
 // A guarded route whose match cannot be converted must not leave its requests to a public one.
 func TestInexactMatch(t *testing.T) {
-	for _, match := range []string{`paths: ['~/a/(?!x)']`, `paths: ['~/a/b%20c?']`, `expression: 'http.path ^= "/a/" && http.queries.x == "1"'`} {
+	for _, match := range []string{
+		`paths: ['~/a/(?!x)']`, `paths: ['~/a/b%20c?']`, `expression: 'http.path ^= "/a/" && http.queries.x == "1"'`,
+		`expression: 'http.path ^= "/a/" && !(http.path ~ "/[^:]+$")'`,
+	} {
 		result := convert(t, withRoutes("{name: r, plugins: [{name: key-auth}], "+match+"}", "{name: inner, paths: [/a/b]}", "{name: outer, paths: [/]}"))
 		if got := routes(result); !cmp.Equal(got, []string{"r [/a/*] strip", "outer [/*]"}) || !strings.HasSuffix(steps(result, "r")[0], " 501") || result.Incomplete() != 2 {
 			t.Errorf("%s: %q\n%s", match, got, findings(result))
@@ -517,11 +520,19 @@ func TestDroppedHeaders(t *testing.T) {
 		"headers: {x_v: [a]}",
 		"plugins: [{name: rate-limiting, config: {hour: 1, limit_by: header, header_name: x_v}}]",
 		"plugins: [{name: correlation-id, config: {header_name: x_v}}]",
+		"plugins: [{name: request-transformer, config: {replace: {headers: ['x_v:v']}}}]",
 		"plugins: [{name: request-termination, config: {trigger: x_v}}]",
 		"plugins: [{name: request-transformer, config: {rename: {headers: ['x_v:v']}}}]",
 	} {
 		if got := findings(convert(t, withRoutes("{paths: [/], "+field+"}"))); !strings.Contains(got, "a header that Caddy drops") {
 			t.Errorf("%s: findings %q", field, got)
 		}
+	}
+}
+
+func TestDroppedHashHeader(t *testing.T) {
+	text := withRoutes("{paths: [/]}") + "upstreams: [{name: up, algorithm: consistent-hashing, hash_on: header, hash_on_header: x_v, targets: [{target: a}, {target: b}]}]"
+	if got := findings(convert(t, text)); !strings.Contains(got, "a header that Caddy drops") {
+		t.Error(got)
 	}
 }

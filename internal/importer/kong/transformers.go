@@ -145,8 +145,7 @@ func convertResponseTransformer(p *plugin, v *conversion) {
 				lines = append(lines, "header -"+e.name)
 			}
 		case e.action == "replace":
-			value, _ = token(strings.ReplaceAll(e.value.text, "$", "$$"))
-			lines = append(lines, "header >"+e.name+" ^.*$ "+value)
+			lines = append(lines, "header {\n  >"+e.name+" "+value+"\n  match {\n    header "+e.name+" *\n  }\n}")
 		case e.action == "add":
 			lines = append(lines, "header ?"+e.name+" "+value)
 		default:

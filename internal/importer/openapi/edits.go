@@ -63,17 +63,21 @@ func (f *Found) Edited(service *resource.Service) bool {
 
 var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 
-// CheckSecurity keeps a forgotten --security from adding unguarded routes to an API whose authentication an earlier import
+// CheckSecurity keeps a forgotten --security from leaving routes unguarded in an API whose authentication an earlier import
 // has written. It is called after Merge.
 func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
 	stored, wasSecured := map[string]bool{}, false
+	onlyKong := digestOf([]step{{"caddy": encode(closedByKong)}}) // which is written without --security too
 	for _, route := range existing {
 		stored[route.Name] = true
-		wasSecured = wasSecured || owns(route.Key()) && recordedDigest(route.Tags) != "" && indexOf(stepsOf(route.Use), authenticators...) >= 0
+		if digest := recordedDigest(route.Tags); owns(route.Key()) && digest != "" && digest != onlyKong {
+			wasSecured = wasSecured || indexOf(stepsOf(route.Use), slices.Concat(authenticators, []string{"caddy", "module"})...) >= 0
+		}
 	}
 	for _, route := range f.Routes {
-		if wasSecured && !f.secured && !stored[route.Name] && !f.open[route] && guardsOf(route.Use) == nil {
-			return fmt.Errorf("the new route %s would have no authentication, although an earlier import enforced the security requirements; pass --security", route.Name)
+		lacking := !stored[route.Name] || f.listed[route] && recordedDigest(route.Tags) == "" // with a digest, the user has edited it
+		if wasSecured && !f.secured && lacking && !f.open[route] && guardsOf(route.Use) == nil {
+			return fmt.Errorf("the route %s would have no authentication, although an earlier import enforced the security requirements; pass --security", route.Name)
 		}
 	}
 	return nil

@@ -56,6 +56,7 @@ func (r *reader) kongGuards(objects ...node) (found bool) {
 type access struct {
 	open   bool // it admits everyone on purpose
 	closed bool // it has a guard for Kong
+	listed bool // it has security requirements
 }
 
 // accessOf reads the security requirements of an operation. A description that has none at all may just be silent, so
@@ -71,6 +72,7 @@ func (r *reader) accessOf(op node, path ...node) (a access) {
 	}
 	list, isList := requirements.value.([]any)
 	a.open = isList && len(list) == 0 || requirements.value == nil && r.options.Security
+	a.listed = len(list) > 0
 	objects := append([]node{root, op}, path...)
 	for _, requirement := range requirements.items() {
 		a.open = a.open || requirement.object() != nil && len(requirement.object()) == 0

@@ -79,6 +79,24 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 	return again
 }
 
+// SkipForeign leaves out the operations whose requests another import sends to another service. Merge would give their
+// checks and authentication to the routes of that API.
+func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Key) bool) {
+	byClaim := map[string]*resource.Route{}
+	for _, route := range existing {
+		byClaim[route.Claims()[0].Token] = route
+	}
+	f.Routes = slices.DeleteFunc(f.Routes, func(route *resource.Route) bool {
+		old := byClaim[route.Claims()[0].Token]
+		if old == nil || old.Service == route.Service || !foreign(old.Key()) {
+			return false
+		}
+		f.Warnings, f.Incomplete = append(f.Warnings, Warning{"paths." + route.Paths[0], "is skipped, because another import has a route for it; " +
+			"use another namespace or, if this is the same API, pass --service " + old.Service}), true
+		return true
+	})
+}
+
 // variantCondition matches the conditions that separateVariants writes.
 var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |!\(|\))+$`)
 
@@ -94,6 +112,7 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 	if f.open[&route] = f.open[imported]; !f.open[imported] && slices.Contains(route.Tags, publicTag) {
 		route.Public, route.Tags = false, slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool { return tag == publicTag })
 	}
+	f.listed[&route] = f.listed[imported]
 	f.updateGuards(place, &route, guardsOf(imported.Use), follows)
 	return &route
 }

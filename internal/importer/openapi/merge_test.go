@@ -46,7 +46,7 @@ func TestMergeSteps(t *testing.T) {
 		route := func(use string) []*resource.Route {
 			return []*resource.Route{{Name: "a", Paths: []string{"/a"}, Methods: []string{"GET"}, Use: jsonOf(t, use)}}
 		}
-		found := &Found{Routes: route(tt.imported), open: map[*resource.Route]bool{}}
+		found := &Found{Routes: route(tt.imported), open: map[*resource.Route]bool{}, listed: map[*resource.Route]bool{}}
 		found.Merge(route(tt.old), never)
 		checkUse(t, tt.old, found, tt.want, tt.warning)
 	}

@@ -48,6 +48,7 @@ type Found struct {
 
 	secured  bool                     // Options.Security
 	open     map[*resource.Route]bool // those that admit everyone on purpose
+	listed   map[*resource.Route]bool // those with security requirements
 	hasQuery map[*resource.Route]bool // those with a query in their path template
 }
 
@@ -91,7 +92,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	}
 	r := &reader{
 		options: options, files: map[string]file{"": {root: value}},
-		found:    &Found{secured: options.Security, open: map[*resource.Route]bool{}, hasQuery: map[*resource.Route]bool{}},
+		found:    &Found{secured: options.Security, open: map[*resource.Route]bool{}, listed: map[*resource.Route]bool{}, hasQuery: map[*resource.Route]bool{}},
 		services: map[string]string{}, serviceNames: names{},
 		names: names{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
 	}
@@ -194,7 +195,7 @@ func (r *reader) route(place, template string, route *resource.Route, op *openap
 		return
 	}
 	steps, credentials := r.authentication(place, op)
-	if r.found.open[route] = a.open; a.closed {
+	if r.found.open[route], r.found.listed[route] = a.open, a.listed; a.closed {
 		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
 	}
 	if options := r.validate(place, op, checked, credentials); options != nil {

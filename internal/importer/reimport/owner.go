@@ -111,6 +111,11 @@ func (im *Import) overlap(made []resource.Object) (shared, all int) {
 // Owns reports whether the import has made a stored resource.
 func (im *Import) Owns(key resource.Key) bool { return im.owned[key] }
 
+// Foreign reports whether another import has made a stored resource.
+func (im *Import) Foreign(key resource.Key) bool {
+	return !im.owned[key] && ownerOf(im.byKey[key]) != ""
+}
+
 // Disown makes the import treat a resource like one that it has not made.
 func (im *Import) Disown(key resource.Key) { delete(im.owned, key) }
 
@@ -160,13 +165,20 @@ func ownerOf(obj resource.Object) string {
 
 // Mark records that the import has made a resource.
 func (im *Import) Mark(obj resource.Object) {
-	data := map[string]json.RawMessage{}
-	if consumer, ok := obj.(*resource.Consumer); ok && (consumer.Data == nil || json.Unmarshal(consumer.Data, &data) == nil && data != nil) {
-		data["import"] = json.RawMessage(`"` + im.name + `"`)
-		consumer.Data, _ = resource.PlainJSON(data) // it comes from JSON
+	if consumer, ok := obj.(*resource.Consumer); ok {
+		setData(consumer, "import", im.name)
 	}
 	if tags := tagsOf(obj); ownerOf(obj) != im.name {
 		*tags = append(slices.DeleteFunc(slices.Clone(*tags), func(tag string) bool { return strings.HasPrefix(tag, tagPrefix) }), tagPrefix+im.name)
+	}
+}
+
+// setData sets a member of a consumer's data, unless that is not an object.
+func setData(consumer *resource.Consumer, name, value string) {
+	data := map[string]json.RawMessage{}
+	if consumer.Data == nil || json.Unmarshal(consumer.Data, &data) == nil && data != nil {
+		data[name], _ = resource.PlainJSON(value)
+		consumer.Data, _ = resource.PlainJSON(data) // it comes from JSON
 	}
 }
 

@@ -19,6 +19,8 @@ type Options struct {
 	Prune bool
 	// ChangedSecrets are the stored secrets that get another value.
 	ChangedSecrets map[resource.Key]bool
+	// Usernames has the username in the files of each imported consumer, by its name.
+	Usernames map[string]string
 }
 
 // Plan is the change that an import makes.
@@ -26,7 +28,7 @@ type Plan struct {
 	Put      []resource.Object
 	Delete   []resource.Key
 	Warnings []string
-	// Closes is true if a leftover route begins to respond 501.
+	// Closes is true if a route that is not imported begins to respond 501.
 	Closes bool
 }
 
@@ -40,20 +42,25 @@ type planner struct {
 	used     map[resource.Key]bool      // by the resources that are not leftovers
 	vacated  []string                   // beginnings of the paths that a stored route gives up
 	grants   bool                       // whether a key is new, or has other groups
+	revoked  map[login]bool
 }
 
 // Plan marks the imported resources, and adds the changes to stored ones, which it modifies. Afterwards, no leftover
 // admits a request that was rejected before.
-func (im *Import) Plan(imported []resource.Object, options Options) *Plan {
+func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, error) {
 	p := &planner{Import: im, Options: options, plan: Plan{Put: slices.Clone(imported)}, claimed: claims(imported), used: map[resource.Key]bool{}}
 	p.nameKeys(imported)
 	p.keepSettings(imported)
 	p.imported = index(imported)
+	if err := p.checkNames(imported); err != nil {
+		return nil, err
+	}
+	p.findRevoked(imported)
 	p.use(p.Namespace)
 	for _, obj := range imported {
 		old := p.byKey[obj.Key()]
-		if owner := ownerOf(old); owner != "" && !p.owned[obj.Key()] && p.format == Kong {
-			p.warn("%s is taken over from the import %s, whose other resources stay", obj.Key(), owner)
+		if p.Foreign(obj.Key()) && p.format == Kong {
+			p.warn("%s is taken over from the import %s, whose other resources stay", obj.Key(), ownerOf(old))
 		}
 		if old == nil || p.owned[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
 			p.Mark(obj)
@@ -70,9 +77,8 @@ func (im *Import) Plan(imported []resource.Object, options Options) *Plan {
 		switch key := obj.Key(); {
 		case p.imported[key] != nil:
 		case !p.owned[key]:
-			if route, ok := obj.(*resource.Route); ok && p.keepServiceSteps(route) {
-				p.plan.Put = append(p.plan.Put, route)
-				p.warn("%s is not from this import, and gets the steps that service %s loses; review its use", key, route.Service)
+			if route, ok := obj.(*resource.Route); ok && p.imported[serviceOf(route)] != nil {
+				p.protect(route)
 			}
 			if p.use(obj); p.doubtful[key] {
 				p.warn("%s stays, because its origin is unknown; delete it if it is from an earlier version of these files", key)
@@ -86,7 +92,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) *Plan {
 			p.keep(obj)
 		}
 	}
-	return &p.plan
+	return &p.plan, nil
 }
 
 func (p *planner) warn(format string, args ...any) {
@@ -129,8 +135,13 @@ func (p *planner) keepSettings(imported []resource.Object) {
 	for _, c := range All[*resource.Consumer](imported) {
 		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok && reassigned[c.Name] {
 			p.warn("%s gets a key of another consumer, so its plan and data are reset", c.Key())
+		} else if p.renumbered(c.Key()) {
+			p.warn("%s now stands for another username, so its plan and data are reset", c.Key())
 		} else if ok {
 			c.Plan, c.Data = old.Plan, old.Data
+		}
+		if username := p.Usernames[c.Name]; username != c.Name {
+			setData(c, "importUsername", username)
 		}
 	}
 }
@@ -150,6 +161,22 @@ func (p *planner) compare(old, obj resource.Object) {
 				p.warn("%s becomes public", obj.Key())
 			}
 		}
+	}
+}
+
+// protect keeps a route from elsewhere, whose service is imported, from admitting more than before.
+func (p *planner) protect(route *resource.Route) {
+	changed := p.keepServiceSteps(route)
+	if changed {
+		p.warn("%s is not from this import, and gets the steps that service %s loses; review its use", route.Key(), route.Service)
+	}
+	if p.admitsRevoked(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
+		changed, p.plan.Closes = true, true
+		p.close(route)
+		p.warn("%s now responds 501, because %s; update its use, and remove the first step", route.Key(), revokedReason)
+	}
+	if changed {
+		p.plan.Put = append(p.plan.Put, route)
 	}
 }
 

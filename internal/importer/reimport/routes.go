@@ -2,6 +2,7 @@ package reimport
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"net/url"
 	"regexp"
@@ -52,6 +53,9 @@ func (p *planner) weakening(obj resource.Object) string {
 	changed := p.ChangedSecrets[obj.Key()]
 	switch old := obj.(type) {
 	case *resource.Route:
+		if p.admitsRevoked(old) {
+			return revokedReason
+		}
 		for _, path := range old.Paths {
 			own := literalOf(path)
 			if slices.ContainsFunc(p.vacated, func(other string) bool { return strings.HasPrefix(other, own) || strings.HasPrefix(own, other) }) {
@@ -88,6 +92,50 @@ func pathOf(address string) string {
 		return u.Path
 	}
 	return address
+}
+
+// login is a password hash or a JWT credential in the steps of a service or its routes.
+type login struct{ service, text string }
+
+var loginText = regexp.MustCompile(`\$2a\$\d\d\$[./\w]{53}|"jwt":\{("issuer":"[^"]*",|"claims":\{[^}]*\},)?"(secret|key)":"[^"]*"`)
+
+const revokedReason = "it has a password or JWT credential that the files no longer allow for its service"
+
+func loginsOf(obj resource.Object) (logins []login) {
+	var service, use string
+	switch obj := obj.(type) {
+	case *resource.Route:
+		service, use = obj.Service, string(obj.Use)
+	case *resource.Service:
+		service, use = obj.Name, string(obj.Use)
+	}
+	for _, text := range loginText.FindAllString(use, -1) {
+		logins = append(logins, login{service, text})
+	}
+	return logins
+}
+
+// findRevoked notes the logins that only an earlier import of Kong files has. Unlike keys, they cannot expire.
+func (p *planner) findRevoked(imported []resource.Object) {
+	p.revoked = map[login]bool{}
+	for _, obj := range p.stored {
+		for _, l := range loginsOf(obj) {
+			p.revoked[l] = p.revoked[l] || p.owned[obj.Key()] && p.format == Kong
+		}
+	}
+	for _, obj := range imported {
+		for _, l := range loginsOf(obj) {
+			delete(p.revoked, l)
+		}
+	}
+}
+
+func (p *planner) admitsRevoked(route *resource.Route) bool {
+	logins := loginsOf(cmp.Or(p.imported[serviceOf(route)], p.byKey[serviceOf(route)]))
+	if logins == nil { // otherwise the service verifies again
+		logins = loginsOf(route)
+	}
+	return slices.ContainsFunc(logins, func(l login) bool { return p.revoked[l] })
 }
 
 // consumerList matches the beginning of the directives that change with Kong's consumers.

@@ -1,0 +1,56 @@
+package reimport
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// checkNames rejects an import that gives another meaning to a name on which resources from elsewhere depend.
+func (p *planner) checkNames(imported []resource.Object) error {
+	for _, obj := range imported {
+		if key := obj.Key(); p.format == Kong && p.Foreign(key) && p.displaces(obj) {
+			return fmt.Errorf("%s would replace a different one of the import %s; pass the files of both to one import, "+
+				"or use other names or another namespace", key, ownerOf(p.byKey[key]))
+		}
+	}
+	for _, k := range All[*resource.APIKey](p.stored) {
+		consumer := resource.Key{Kind: "consumer", Namespace: k.Namespace, Name: k.Consumer}
+		if p.imported[k.Key()] == nil && !p.owned[k.Key()] && p.renumbered(consumer) {
+			return fmt.Errorf("%s would pass to another username, which gets the name %s; keep the earlier consumers in their order, "+
+				"or move the key into the file", k.Key(), k.Consumer)
+		}
+	}
+	return nil
+}
+
+// displaces reports whether a resource is unfit to stand in for the stored one of its name.
+func (p *planner) displaces(obj resource.Object) bool {
+	switch old := p.byKey[obj.Key()].(type) {
+	case *resource.Route:
+		return slices.ContainsFunc(old.Claims(), func(c resource.Claim) bool { return p.claimed[c.Token] == nil })
+	case *resource.Service:
+		next, ok := obj.(*resource.Service)
+		return ok && !slices.Equal(old.URLs, next.URLs)
+	case *resource.Module:
+		next, ok := obj.(*resource.Module)
+		return ok && !bytes.Equal(old.Payload, next.Payload)
+	case *resource.Consumer:
+		next, ok := obj.(*resource.Consumer)
+		return ok && !slices.Equal(old.Tags, next.Tags)
+	}
+	return p.ChangedSecrets[obj.Key()]
+}
+
+// renumbered reports whether the name of a stored consumer passes to another username.
+func (p *planner) renumbered(key resource.Key) bool {
+	var data struct{ ImportUsername string }
+	if old, ok := p.byKey[key].(*resource.Consumer); ok {
+		_ = json.Unmarshal(old.Data, &data) // other data has no username
+	}
+	username, imported := p.Usernames[key.Name]
+	return imported && data.ImportUsername != "" && data.ImportUsername != username
+}
