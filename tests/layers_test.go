@@ -15,8 +15,8 @@ const module = "github.com/dgate-io/caddy-dgate"
 // layers has the packages of this module from the bottom to the top. A package imports only from
 // layers below its own, and from packages that share its line: those of one directory tree.
 var layers = [][]string{
-	{"internal/atomicfile", "internal/clock", "internal/drain", "internal/duration", "internal/httpmsg", "internal/httpwriter", "internal/memoize", "internal/llmapi"},
-	{"internal/change/candidate", "internal/text/codeframe", "internal/http1", "internal/js/jsx", "internal/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/schedule", "internal/js/sourcemap", "internal/gateway/tail", "internal/text", "internal/urlpath", "internal/version", "internal/watch", "types"},
+	{"internal/atomicfile", "internal/clock", "internal/drain", "internal/duration", "internal/httpmsg", "internal/httpwriter", "internal/memoize", "internal/llmapi", "internal/text"},
+	{"internal/change/candidate", "internal/text/codeframe", "internal/http1", "internal/js/jsx", "internal/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/schedule", "internal/js/sourcemap", "internal/gateway/tail", "internal/urlpath", "internal/version", "internal/watch", "types"},
 	{"internal/change/rehearsal", "internal/gateway/traffic"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt", "internal/gateway/telemetry"},
 	{"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain", "internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest", "internal/importer/openapi", "internal/state"},
