@@ -105,6 +105,7 @@ func TestLLMOwnersAcrossRoutes(t *testing.T) {
 	}
 	for name, guard := range map[string]fields{
 		"one": jwt("one"), "two": jwt("two"), "any": with("auth", fields{"any": []fields{jwt("one"), jwt("two")}}),
+		"all": with("auth", fields{"any": []fields{with("key-auth", fields{}), with("jwt", fields{"secret": "jwt", "audience": "llm"})}}),
 	} {
 		g.put("route", name, fields{"paths": []string{"/" + name + "/responses"}, "service": "main", "use": []fields{guard, with("llm", fields{})}})
 	}
@@ -120,15 +121,17 @@ func TestLLMOwnersAcrossRoutes(t *testing.T) {
 	}
 	const reference = `"previous_response_id":"first"`
 	send("one", "one", `"object":"response","id":"first"`)
+	send("all", "one", `"object":"response","id":"second"`)
 	for issuer, want := range map[string]string{"one": " 200 ", "two": " 403 "} {
 		g.wantText("jwt of "+issuer, send(issuer, issuer, reference), want)
 		g.wantText("auth of "+issuer, send("any", issuer, reference), want)
+		g.wantText("a method without issuer, "+issuer, send("all", issuer, `"previous_response_id":"second"`), want)
 	}
 	g.wantText("the consumer of that name", post("bob", "/v1/responses", reference, "{}"), " 403 ")
 }
 
 // TestLLMEndpoints: free endpoints cost only what they report, audio and images are not estimated as text,
-// and Cohere's chat gets no stream_options.
+// and the provider's path decides about stream_options.
 func TestLLMEndpoints(t *testing.T) {
 	t.Parallel()
 	g, post := startScriptedLLM(t)
@@ -149,6 +152,27 @@ func TestLLMEndpoints(t *testing.T) {
 			t.Errorf("%s: %s", path, got)
 		}
 	}
+	for path, input := range map[string]string{"/v1/messages": "messages", "/v1/completions": "prompt"} {
+		g.put("route", "short", fields{"paths": []string{"/ask"}, "rewrite": path, "service": "main", "use": []fields{with("llm", fields{})}})
+		if got := post("ada", "/ask", `"stream":true,"`+input+`":[]`, ""); strings.Contains(got, "include_usage") != (input == "prompt") {
+			t.Errorf("rewritten to %s: %s", path, got)
+		}
+	}
+
+	r := g.call("/v1/api/delete", "m", false, "")
+	r.Method = http.MethodDelete
+	g.wantText("deleting a model of Ollama", g.do(r).String(), " 403 ", "allow_stored")
+}
+
+// TestUsageOfSharedQuota: the report has the highest limit of each consumer's plan.
+func TestUsageOfSharedQuota(t *testing.T) {
+	t.Parallel()
+	g, _ := startScriptedLLM(t)
+	for name, limits := range map[string][2]int{"a": {5, 500}, "b": {10, 20}} {
+		quota := with("rate-limit", fields{"name": "shared", "window": "month", "limit": limits[0], "plans": fields{"gold": limits[1]}})
+		g.put("route", name, fields{"paths": []string{"/" + name}, "service": "main", "use": []fields{with("key-auth", fields{}), quota}})
+	}
+	g.wantText("the report", g.cli("usage", "-o", "csv"), ",requests,10,", ",requests,500,")
 }
 
 // TestUsageOfDeletedConsumer: the report has a consumer's usage exactly once, however often it is deleted and restored.

@@ -55,7 +55,7 @@ func KindOf(method, path string) Kind {
 		return Stored
 	case reads && slices.Contains(all, "models"):
 		return Models
-	case method == http.MethodDelete && slices.Contains(all, "models"): // a fine-tuned one
+	case method == http.MethodDelete && (slices.Contains(all, "models") || last == "delete"): // a fine-tuned model, or Ollama's
 		return Stored
 	}
 	return Other

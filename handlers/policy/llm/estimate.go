@@ -23,11 +23,18 @@ const (
 // tokens estimates the tokens of some bytes of text.
 func tokens(size int) int { return (size + bytesPerToken - 1) / bytesPerToken }
 
-type estimator struct{ size, run int }
+type estimator struct {
+	size, run int
+	last      uint32 // four bytes
+}
 
 // add takes in a part, and returns the estimate so far.
 func (e *estimator) add(p []byte) int {
 	for _, c := range p {
+		// An escaped letter counts about as in UTF-8. Base64 has only escapes such as \u002B.
+		if e.last = e.last<<8 | uint32(c); e.last>>16 == '\\'<<8|'u' && uint16(e.last) != '0'<<8|'0' {
+			e.run, e.size = 0, e.size-3
+		}
 		if e.run++; c <= '*' || c == ',' || c == '.' || c >= '{' { // not base64
 			e.run = 0
 		}

@@ -99,7 +99,7 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 		c.final, c.failed = false, false
 	}
 	c.ending = !c.final && (size == 0 && c.estimate > 0 || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
-	if size > 0 && !has(event, `usage"`) && (!e.lines || !has(event, `eval_count"`)) { // nearly all events
+	if size > 0 && !has(event, `usage"`) && (!e.lines || !has(event, `eval_count"`) && !has(event, `meta"`)) { // nearly all events
 		return false
 	}
 	data := event

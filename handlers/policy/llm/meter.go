@@ -50,18 +50,26 @@ func (m *meter) begin(h http.Header) {
 	encoding := strings.ToLower(h.Get("Content-Encoding"))
 	gzipped := encoding == "gzip" || encoding == "x-gzip"
 	media, _, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), ";")
-	events := strings.TrimSpace(media) == "text/event-stream" || m.call.stream && strings.HasPrefix(media, "text/plain")
-	lines := strings.TrimSpace(media) == "application/x-ndjson"
-	if !events && !lines || !gzipped && encoding != "" && encoding != "identity" {
+	media = strings.TrimSpace(media)
+	readable := gzipped || encoding == "" || encoding == "identity"
+	events := &eventReader{counts: &m.counts}
+	switch {
+	case readable && media == "text/event-stream":
+		m.reader = events
+	case readable && (media == "application/x-ndjson" || media == "application/stream+json"):
+		m.reader = &eventReader{counts: &m.counts, lines: true}
+	default:
 		m.counts.ending = !m.call.stream
 		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(media, "audio/") || strings.HasPrefix(media, "image/")
 		m.reader = &objectReader{counts: &m.counts} // which estimates what it cannot parse
-	} else if m.filters = m.call.hideUsage && events; m.filters {
+	}
+	if readable && m.call.stream && media != "text/event-stream" {
+		m.reader = &sniffer{events: events, other: m.reader}
+	}
+	if m.filters = readable && m.call.stream && m.call.hideUsage; m.filters {
 		h.Del("Content-Length")
 		h.Del("Content-Encoding")
-		m.reader = &eventReader{counts: &m.counts, client: m.ResponseWriter}
-	} else {
-		m.reader = &eventReader{counts: &m.counts, lines: lines}
+		events.client = m.ResponseWriter
 	}
 	if gzipped {
 		m.reader = newInflater(m.reader)

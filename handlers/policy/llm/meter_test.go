@@ -29,7 +29,7 @@ type response struct {
 // pass sends the parts of a body through a meter, for a request whose input is estimated at 7 tokens.
 func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.ResponseRecorder, _ policy.Usage) {
 	client = httptest.NewRecorder()
-	m := newMeter(client, &call{hideUsage: hideUsage, estimate: 7}, nil)
+	m := newMeter(client, &call{stream: hideUsage, hideUsage: hideUsage, estimate: 7}, nil)
 	m.Header().Set("Content-Type", r.media)
 	m.Header().Set("Content-Encoding", r.encoding)
 	m.WriteHeader(http.StatusOK)
@@ -109,7 +109,7 @@ func TestHiddenUsage(t *testing.T) {
 		}
 		for _, encoding := range []string{"", "gzip"} {
 			client := httptest.NewRecorder()
-			m := newMeter(client, &call{hideUsage: true}, nil)
+			m := newMeter(client, &call{stream: true, hideUsage: true}, nil)
 			m.Header().Set("Content-Type", eventStream)
 			m.Header().Set("Content-Encoding", encoding)
 			z := gzip.NewWriter(m)
@@ -124,6 +124,28 @@ func TestHiddenUsage(t *testing.T) {
 				}
 			}
 			m.end()
+		}
+	}
+}
+
+// TestMediaTypes: the media type of a stream changes neither its count nor what the client gets.
+func TestMediaTypes(t *testing.T) {
+	for _, path := range []string{"/v1/chat/completions", "/v1/responses", "/v1/messages"} {
+		for _, stream := range []bool{false, true} { // some servers ignore stream
+			r, want := generate(t, path, stream, 1)
+			if !stream {
+				r = r.replace("\n", "") // so that it is also one JSON line
+			}
+			r.body = append([]byte("\n"), r.body...)
+			labeled, _ := r.pass(stream, r.body)
+			for _, r.media = range []string{"", plainJSON, "text/plain", "application/x-ndjson"} {
+				for _, r := range []response{r, r.gzipped()} {
+					client, got := r.pass(true, slices.Collect(slices.Chunk(r.body, 1))...)
+					if got != want || client.Body.String() != labeled.Body.String() {
+						t.Errorf("%s as %q, %q: %+v, want %+v; the client got\n%s", path, r.media, r.encoding, got, want, client.Body)
+					}
+				}
+			}
 		}
 	}
 }
@@ -171,6 +193,8 @@ func TestUnusualResponses(t *testing.T) {
 		"Groq":                 {stream(text + events(`{"x_groq":{"usage":{"prompt_tokens":9,"completion_tokens":1}}}`)), policy.Usage{Input: 9, Output: 1}},
 		"Voyage":               {object(`{"usage":{"total_tokens":9}}`), policy.Usage{Input: 9}},
 		"Cohere":               {stream(events(`{"delta":{"usage":{"tokens":{"input_tokens":9,"output_tokens":1},"cached_tokens":5}}}`)), policy.Usage{Input: 9, Cached: 5, Output: 1}},
+		"Cohere's images":      {object(`{"meta":{"billed_units":{"input_tokens":9,"image_tokens":20}}}`), policy.Usage{Input: 29}},
+		"Cohere's v1 stream":   {response{media: "application/stream+json", body: []byte(`{"text":"a"}` + "\n" + `{"response":{"text":"a","meta":{"billed_units":{"input_tokens":9}}}}`)}, policy.Usage{Input: 9}},
 		"Gemini":               {object(`{"usage":{"total_input_tokens":9,"total_output_tokens":1,"total_thought_tokens":2,"total_tokens":12}}`), policy.Usage{Input: 9, Output: 3}},
 		"Ollama":               {object(`{"prompt_eval_count":9,"done":true,"eval_count":1}`), policy.Usage{Input: 9, Output: 1}},
 		"Ollama's stream":      {lines(`{"response":"a"}` + "\n" + `{"response":"b","prompt_eval_count":9,"eval_count":5}`), policy.Usage{Input: 9, Output: 5}},
@@ -186,7 +210,7 @@ func TestUnusualResponses(t *testing.T) {
 			`{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"compaction","input_tokens":10,"cache_read_input_tokens":90}]}}`)), policy.Usage{Input: 101, Cached: 90, Output: 2}},
 		"not events": {stream("\x00\xff\r\r\ndata: ]]\"usage\":"), estimated(0)},
 	} {
-		for _, hide := range []bool{false, true} {
+		for _, hide := range []bool{false, tt.encoding != "gzip"} { // hiding needs valid gzip
 			if client, got := tt.pass(hide, tt.body); got != tt.want || !bytes.Equal(client.Body.Bytes(), tt.body) {
 				t.Errorf("%s, hide %t: %+v, want %+v; the client got %q", name, hide, got, tt.want, client.Body)
 			}

@@ -11,7 +11,7 @@ var readers = []struct {
 	{[]string{"usage.prompt_tokens", "usage.completion_tokens", "x_groq.usage"}, readChat},
 	{[]string{"response.usage", "usage.input_tokens_details"}, readResponses},
 	{[]string{"message.usage", "usage.input_tokens", "usage.output_tokens"}, readMessages},
-	{[]string{"usage.billed_units", "usage.tokens", "delta.usage", "meta.billed_units", "meta.tokens.input_tokens"}, readCohere},
+	{[]string{"usage.billed_units", "usage.tokens", "delta.usage", "meta.billed_units", "meta.tokens.input_tokens", "response.meta.billed_units"}, readCohere},
 	{[]string{"usage.total_input_tokens", "interaction.usage", "usageMetadata"}, readGemini},
 	{[]string{"prompt_eval_count", "eval_count"}, readOllama},
 	{[]string{"usage.total_tokens"}, readTotal},
@@ -95,9 +95,12 @@ func messageTokens(u gjson.Result) tally {
 
 // readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
 func readCohere(c *counts, doc gjson.Result) {
-	u := first(doc, "usage", "delta.usage", "meta")
-	units := first(u, "tokens", "billed_units")
-	c.tally = tally{highest(units, "input_tokens"), highest(u, "cached_tokens"), highest(units, "output_tokens")}
+	u := first(doc, "usage", "delta.usage", "meta", "response.meta")
+	units, images := u.Get("tokens"), 0
+	if units.Type == gjson.Null {
+		units, images = u.Get("billed_units"), highest(u, "billed_units.image_tokens")
+	}
+	c.tally = tally{highest(units, "input_tokens") + images, highest(u, "cached_tokens"), highest(units, "output_tokens")}
 	c.final = c.input > 0
 }
 

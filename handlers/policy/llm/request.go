@@ -68,8 +68,19 @@ func isAnthropic(r *http.Request) bool {
 	return r.Header["Anthropic-Version"] != nil
 }
 
-// isCohere reports whether a path is that of Cohere's chat, which rejects unknown members.
-func isCohere(path string) bool { return strings.HasSuffix(path, "/v2/chat") }
+// hasStreamOptions reports whether a request is for an API with stream_options. Anthropic and Cohere reject that member.
+func hasStreamOptions(r *http.Request, root gjson.Result, messages bool) bool {
+	sentTo := func(end string) bool {
+		return slices.ContainsFunc(upstreamPaths(r), func(path string) bool { return strings.HasSuffix(path, end) })
+	}
+	switch {
+	case endpoint(r) == "completions":
+		return true
+	case messages:
+		return !isAnthropic(r) && !sentTo("/messages") && !sentTo("/v2/chat")
+	}
+	return sentTo("/completions") && root.Get("prompt").Exists()
+}
 
 // readCall reads and validates a request. It returns nil for one that cannot use tokens.
 func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
@@ -112,7 +123,7 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	case kind == llmapi.Other && slices.Contains(llmapi.Segments(r.URL.Path), "models"): // Gemini
 		c.choosesModel = "the model from the path"
 	}
-	if c.stream && (endpoint(r) == "completions" || messages.Exists() && !isAnthropic(r) && !slices.ContainsFunc(upstreamPaths(r), isCohere)) {
+	if c.stream && hasStreamOptions(r, root, messages.Exists()) {
 		if c.lacksUsage, err = lacksUsage(options); err != nil {
 			return nil, err
 		}

@@ -143,6 +143,8 @@ func TestEstimateInput(t *testing.T) {
 	}{
 		"text":         {strings.Repeat("abc ", 100_000), 100_000},
 		"other script": {strings.Repeat("日", 100_000), 75_000},
+		"escaped text": {strings.Repeat(`\u65e5`, 100_000), 75_000},
+		"escaped plus": {strings.Repeat(`Ab\u002B\/`, 10_000), 2048},
 		"image":        {strings.Repeat("Ab+/", 100_000), 2048},
 	} {
 		if got := new(estimator).add([]byte(tt.body)); got != tt.want {

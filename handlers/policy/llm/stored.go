@@ -67,15 +67,17 @@ func appendID(ids []string, id string) []string {
 // policy auth. It is "" for an anonymous client.
 func ownerOf(r *http.Request) string {
 	state, user := request.StateOf(r), policy.User(r)
+	issuer, _ := state.State.Claims["iss"].(string)
 	switch {
 	case user == "":
 		return ""
+	case state.Realm != nil && *state.Realm != issuer: // the method accepts several issuers
+		return *state.Realm + " " + issuer + " " + user
 	case state.Realm != nil:
 		return *state.Realm + " " + user
 	case state.State.Claims == nil, state.State.Consumer != nil && state.ConsumerName() == user:
 		return user
 	}
-	issuer, _ := state.State.Claims["iss"].(string)
 	return issuer + " " + user
 }
 

@@ -15,6 +15,15 @@ type billedQuota struct {
 	use
 	label  string
 	period ratelimit.Period
+	limits []*RateLimit // that share the counter
+}
+
+// limit returns the highest limit of a plan.
+func (q *billedQuota) limit(plan string) (highest int) {
+	for _, l := range q.limits {
+		highest = max(highest, l.ruleOf(plan).Limit())
+	}
+	return highest
 }
 
 // Report returns a function that lists a consumer's calendar quotas and tokens by model, in the current or the previous
@@ -31,7 +40,7 @@ func Report(limiter *ratelimit.Limiter, table *gateway.Table, namespace string, 
 			if used := limiter.Used(q.key(q.place, who), q.period); used > 0 || q.afterKeyAuth {
 				rows = append(rows, ratelimit.PeriodUsage{
 					Consumer: c.Name, Plan: c.Plan, Quota: q.label, Window: q.Period, Period: q.period,
-					Count: cmp.Or(q.Count, "requests"), Limit: q.ruleOf(c.Plan).Limit(), Used: used,
+					Count: cmp.Or(q.Count, "requests"), Limit: q.limit(c.Plan), Used: used,
 				})
 			}
 		}
@@ -54,6 +63,9 @@ func billedQuotas(limiter *ratelimit.Limiter, table *gateway.Table, namespace st
 		}
 		key := u.key(u.place, who)
 		if q := known[key]; q != nil {
+			if !slices.Contains(q.limits, u.RateLimit) {
+				q.limits = append(q.limits, u.RateLimit)
+			}
 			if q.afterKeyAuth = q.afterKeyAuth || u.afterKeyAuth; cmp.Or(cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone)) > 0 {
 				q.RateLimit = u.RateLimit
 			}
@@ -63,7 +75,7 @@ func billedQuotas(limiter *ratelimit.Limiter, table *gateway.Table, namespace st
 		if u.when != "" {
 			label += " when " + u.when
 		}
-		known[key] = &billedQuota{use: u, label: cmp.Or(u.Name, label)}
+		known[key] = &billedQuota{use: u, label: cmp.Or(u.Name, label), limits: []*RateLimit{u.RateLimit}}
 		all = append(all, known[key])
 	}
 	slices.SortFunc(all, func(a, b *billedQuota) int { return cmp.Or(cmp.Compare(a.label, b.label), cmp.Compare(a.id, b.id)) })

@@ -1,0 +1,33 @@
+package llm
+
+import (
+	"io"
+	"strings"
+)
+
+// sniffer reads a body that may be server-sent events under another media type. The providers' SDKs accept those.
+type sniffer struct {
+	events            *eventReader
+	other             io.WriteCloser // the reader for the media type; it does not write to the client
+	decided, isEvents bool
+}
+
+// Write implements [io.Writer].
+func (s *sniffer) Write(p []byte) (int, error) {
+	if start := skipSpace(p); !s.decided && len(start) > 0 {
+		s.decided, s.isEvents = true, strings.ContainsRune(":deir", rune(start[0])) // a comment, data, event, id or retry
+	}
+	if s.isEvents {
+		return s.events.Write(p)
+	}
+	n, err := s.other.Write(p)
+	return n, s.events.send(p, err)
+}
+
+// Close implements [io.Closer].
+func (s *sniffer) Close() error {
+	if s.isEvents {
+		return s.events.Close()
+	}
+	return s.other.Close()
+}
