@@ -53,6 +53,17 @@ func TestBlob(t *testing.T) {
 			Code: `return new Response("--x\r\nContent-Disposition: form-data; name=a\r\n\r\nb", { headers: { "Content-Type": "multipart/form-data; boundary=x" } }).formData()`,
 			Err:  `TypeError: formData: unexpected EOF`,
 		},
+		"no closing boundary": {
+			Code: `const part = "--x\r\nContent-Disposition: form-data; name=a\r\n\r\nb\r\n", headers = { "Content-Type": "multipart/form-data; boundary=x" };
+			return Promise.all(["", "--y--", part + "--x\r\n", part + "--x--", "--x--"].map((b) => new Response(b, { headers }).formData().then((f) => [...f].length, (e) => e.name)))`,
+			Want: `["TypeError","TypeError","TypeError",1,0]`,
+		},
+		"lenient Content-Type": {
+			Code: `const read = async (body, type) => (await new Response(body, { headers: { "Content-Type": type } }).formData()).get("a");
+			const form = "--=_x\r\nContent-Disposition: form-data; name=a\r\n\r\nb\r\n--=_x--";
+			return [await read(form, "multipart/form-data; boundary==_x; charset=utf-8"), await read(form, 'multipart/form-data; boundary="=_x"'), await read("a=b", "application/x-www-form-urlencoded; charset")]`,
+			Want: `["b","b","b"]`,
+		},
 		"compressed": {
 			Code: `const small = new Response(new Blob(["text"]).stream().pipeThrough(new CompressionStream("gzip")));
 			return new Response(small.body.pipeThrough(new DecompressionStream("gzip"))).text()`,

@@ -8,6 +8,7 @@ import (
 	"mime"
 	"mime/multipart"
 	"net/textproto"
+	"regexp"
 	"strings"
 
 	"github.com/dop251/goja"
@@ -46,14 +47,17 @@ func encode(vm *js.VM, form goja.Value) (data []byte, kind string) {
 	return buf.Bytes(), w.FormDataContentType()
 }
 
+// bareBoundary matches an unquoted boundary. The Fetch standard accepts characters such as = in it, unlike package mime.
+var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
+
 // Form parses a body into a FormData. kind is the body's Content-Type.
 func Form(vm *js.VM, data []byte, kind string) goja.Value {
 	form := native.Rethrow(vm.Runtime().New(script.Object(vm).Get("FormData")))
 	add := native.Callback(vm, "append", form.Get("append"))
 	text := vm.Runtime().ToValue
-	media, params, err := mime.ParseMediaType(kind)
+	media, params, err := mime.ParseMediaType(bareBoundary.ReplaceAllString(kind, `$1"$2"`))
 	switch {
-	case err == nil && media == "application/x-www-form-urlencoded":
+	case media == "application/x-www-form-urlencoded":
 		for pair := range strings.SplitSeq(string(data), "&") {
 			if name, value, _ := strings.Cut(pair, "="); pair != "" {
 				native.Invoke(add, form, text(native.FormDecode(name)), text(native.FormDecode(value)))
@@ -66,7 +70,10 @@ func Form(vm *js.VM, data []byte, kind string) goja.Value {
 	r := multipart.NewReader(bytes.NewReader(data), params["boundary"])
 	for {
 		part, err := r.NextRawPart()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, io.EOF) { // also the error for some incomplete bodies
+			if !bytes.Contains(data, []byte("--"+params["boundary"]+"--")) {
+				vm.ThrowType("formData: the body is incomplete, or does not use the boundary in its Content-Type")
+			}
 			return form
 		}
 		var content []byte
