@@ -164,6 +164,12 @@ func FuzzBufferText(f *testing.F) {
 	})
 }
 
+func TestBufferDefaultEncoding(t *testing.T) {
+	bufferHost.Run(t, map[string]hosttest.Case{
+		"index or empty": {Code: `return [["a", "é"].map(Buffer.from).join(), Buffer.byteLength("é", "")]`, Want: `["a,é",2]`},
+	})
+}
+
 func TestBufferAllocWithNew(t *testing.T) {
 	bufferHost.Run(t, map[string]hosttest.Case{
 		"allocUnsafeSlow": {Code: `const f = Buffer.allocUnsafeSlow; return [new f(1), f(2)].map(x => x.toString("hex"))`, Want: `["00","0000"]`},

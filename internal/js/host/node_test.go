@@ -64,6 +64,14 @@ func TestNodeAssert(t *testing.T) {
 			Code: `return [fails(() => assert(0, "no")), fails(() => assert.strictEqual(1, "1"))[0], fails(() => assert.deepStrictEqual({ a: 1 }, { a: 1, b: 2 }))[0], fails(() => assert.deepStrictEqual([1], { 0: 1 }))[0], fails(() => assert.throws(() => {}))]`,
 			Want: `[[true,"no"],true,true,true,[true,"Missing expected exception."]]`,
 		},
+		"mismatches": {
+			Code: `const oh = () => { throw new Error("oh") }, one = { a: 1 }, two = { a: 2 };
+			assert.throws(oh, new Error("oh")); assert.deepStrictEqual(new Map([[{}, 1], [{}, 2]]), new Map([[{}, 2], [{}, 1]]));
+			return [["throws", oh, new Error("no")], ["throws", oh, /^no/], ["match", undefined, /n/], ["deepEqual", [1], "1"],
+				["deepEqual", new Set([one, { a: 1 }]), new Set([one, two])], ["deepEqual", new Set([[one], [{ a: 2 }]]), new Set([[two], [two]])],
+			].map(([name, a, b]) => fails(() => assert[name](a, b))?.[0])`,
+			Want: `[true,true,true,true,true,true]`,
+		},
 		"length":  {Code: `assert.deepStrictEqual({ length: { cm: 1 } }, { length: { cm: 1 } }); return fails(() => assert.deepEqual([], Array(1)))[0]`, Want: `true`},
 		"circles": {Code: `const a = {}, b = {}; a.x = a; b.x = b; assert.deepEqual(a, b); return 1`, Want: `1`},
 	})
@@ -95,6 +103,7 @@ func TestNodeCrypto(t *testing.T) {
 		},
 		"random":       {Code: `return [randomBytes(4).length, randomBytes(0).length, webcrypto.getRandomValues(new Uint8Array(2)).length, typeof subtle.digest, subtle === webcrypto.subtle]`, Want: `[4,0,2,"function",true]`},
 		"same":         {Code: `return timingSafeEqual(Buffer.from("a"), Buffer.from("a"))`, Want: `true`},
+		"no encoding":  {Code: `return Buffer.isBuffer(crypto.createHash("md5").digest(null))`, Want: `true`},
 		"callback":     {Code: `return new Promise((done) => crypto.randomInt(1, 2, (_, n) => done(n)))`, Want: `1`},
 		"other length": {Code: `timingSafeEqual(Buffer.from("a"), Buffer.from("ab"))`, Err: `RangeError: Input buffers must have the same byte length`},
 		"other keys":   {Code: `crypto.createPublicKey("x")`, Err: `Error: createPublicKey is not supported: use crypto.subtle, or the package jose for tokens`},

@@ -19,13 +19,14 @@
 		if (expected === undefined || typeof expected === "string") return true;
 		if (expected instanceof RegExp) return expected.test(String(error));
 		if (typeof expected !== "function") {
+			if (expected instanceof Error) expected = { ...expected, name: expected.name, message: expected.message };
 			return Object.entries(expected).every(([key, value]) => (value instanceof RegExp ? value.test(error?.[key]) : same(error?.[key], value, true)));
 		}
 		return expected.prototype !== undefined && error instanceof expected ? true : !(expected.prototype instanceof Error || expected === Error) && expected(error) === true;
 	};
 	const thrown = (threw, error, expected, message) => {
 		check(threw, undefined, expected, message ?? (typeof expected === "string" ? expected : "Missing expected exception."), "throws");
-		if (!fits(error, expected)) throw error;
+		check(fits(error, expected), error, expected, message, "like");
 	};
 
 	const assert = (value, message) => check(value, value, true, message, "==");
@@ -40,7 +41,7 @@
 		deepEqual: (a, b, message) => check(same(a, b, false), a, b, message, "deepEqual"),
 		deepStrictEqual: (a, b, message) => check(same(a, b, true), a, b, message, "deepStrictEqual"),
 		notDeepStrictEqual: (a, b, message) => check(!same(a, b, true), a, b, message, "notDeepStrictEqual"),
-		match: (text, pattern, message) => check(pattern.test(text), text, pattern, message, "match"),
+		match: (text, pattern, message) => check(typeof text === "string" && pattern.test(text), text, pattern, message, "match"),
 		throws(fn, expected, message) {
 			let error;
 			let threw = true;

@@ -3,7 +3,7 @@
 	const bytes = (data, encoding) => (typeof data === "string" ? Buffer.from(data, encoding) : data instanceof KeyObject ? data.export() : data);
 	const out = (data, encoding) => {
 		const buffer = Buffer.from(data);
-		return encoding === undefined || encoding === "buffer" ? buffer : buffer.toString(encoding);
+		return !encoding || encoding === "buffer" ? buffer : buffer.toString(encoding);
 	};
 
 	class Hash {

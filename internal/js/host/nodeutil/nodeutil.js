@@ -45,22 +45,31 @@
 
 	// same tells whether two values are equal, and all that they contain; strict means of the same types.
 	function same(a, b, strict, seen = new Map()) {
-		if (Object.is(a, b) || (!strict && a == b)) return true;
+		if (Object.is(a, b) || (!strict && Object(a) !== a && Object(b) !== b && a == b)) return true;
 		if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
 		if (seen.get(a) === b) return true; // on the way round a circle
 		seen.set(a, b);
 		if (tag(a) !== tag(b) || (strict && Object.getPrototypeOf(a) !== Object.getPrototypeOf(b))) return false;
-		const equal = (x, y) => same(x, y, strict, seen);
+		const equal = (x, y) => {
+			if (same(x, y, strict, seen)) return true;
+			if (seen.get(x) === y) seen.delete(x); // the search in a Map or Set may compare them again
+			return false;
+		};
 		if (a instanceof Date || a instanceof Number || a instanceof String || a instanceof Boolean) {
 			if (!Object.is(a.valueOf(), b.valueOf())) return false;
 		} else if (a instanceof RegExp) {
 			if (String(a) !== String(b)) return false;
 		} else if (a instanceof Error) {
 			if (a.name !== b.name || a.message !== b.message) return false;
-		} else if (a instanceof Map) {
-			return a.size === b.size && [...a].every(([key, value]) => b.has(key) && equal(value, b.get(key)));
-		} else if (a instanceof Set) {
-			return a.size === b.size && [...a].every((x) => b.has(x) || (typeof x === "object" && [...b].some((y) => equal(x, y))));
+		} else if (a instanceof Map || a instanceof Set) {
+			const unmatched = new Map(b.entries());
+			return a.size === b.size && [...a.entries()].every(([key, value]) => {
+				if (unmatched.has(key) && equal(value, unmatched.get(key))) return unmatched.delete(key);
+				for (const [k, v] of unmatched) {
+					if (equal(key, k) && equal(value, v)) return unmatched.delete(k);
+				}
+				return false;
+			});
 		} else if (a instanceof ArrayBuffer) {
 			return equal(new Uint8Array(a), new Uint8Array(b));
 		}
