@@ -3,6 +3,7 @@ package js
 import (
 	"os"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -52,6 +53,10 @@ func newIntl(vm *VM) goja.Value {
 		"fields":   vm.timeFields,
 		"plural":   vm.plural,
 		"collator": vm.collator,
+		"ignored": func(call goja.FunctionCall) goja.Value {
+			WarnOnce(vm, "Intl ignores the option "+call.Argument(0).String())
+			return goja.Undefined()
+		},
 		"unknown": func(call goja.FunctionCall) goja.Value {
 			vm.prog.english.Do(func() {
 				vm.log.Warn("Intl has no data for the locale "+strconv.Quote(truncate(call.Argument(0).String(), maxName))+"; falling back to English",
@@ -142,6 +147,9 @@ func withoutMarks(s string) string {
 	}, norm.NFD.String(s))
 }
 
+// digitRun matches a number, and captures it without leading zeros.
+var digitRun = regexp.MustCompile(`0*(\d+)`)
+
 // collator returns a function that compares strings in a locale's collation order.
 func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 	var options []collate.Option
@@ -157,6 +165,9 @@ func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 	}
 	if call.Argument(2).ToBoolean() {
 		options = append(options, collate.Numeric)
+		// collate sorts 1.0.5 after 1.1.0, because it gives zero no weight. A leading 1 avoids zero and keeps the order.
+		letters := plain
+		plain = func(s string) string { return digitRun.ReplaceAllString(letters(s), "1$1") }
 	}
 	c := collate.New(language.Make(call.Argument(0).String()), options...)
 	return vm.Func("", 2, func(call goja.FunctionCall) goja.Value {

@@ -34,6 +34,13 @@ func TestIntl(t *testing.T) {
 	})
 }
 
+func TestNumericCollation(t *testing.T) {
+	evalAll(t, map[string][2]string{
+		"versions":      {`return ["1.1.0", "10.0.0", "1.0.10", "0.9.0", "1.0.5", "2.0.0"].sort(new Intl.Collator("en", { numeric: true }).compare).join()`, "0.9.0,1.0.5,1.0.10,1.1.0,2.0.0,10.0.0"},
+		"leading zeros": {`return ["a007", "a08", "a00b", "a100"].map(s => s.localeCompare("a7", "en", { numeric: true })).join()`, "0,1,-1,1"},
+	})
+}
+
 // TestMemoryAndStacks has what Node.js says.
 func TestMemoryAndStacks(t *testing.T) {
 	evalAll(t, map[string][2]string{

@@ -1,5 +1,5 @@
 // Intl, with the languages of intl.txt. host has what Go does for it: data(locale, key),
-// fields(time, zone), zone(), plural(…), collator(…), locales and unknown(locale).
+// fields(time, zone), zone(), plural(…), collator(…), locales, ignored(option) and unknown(locale).
 const { data, fields, locales } = host;
 const english = "en-US";
 
@@ -50,8 +50,17 @@ const count = (options, name, min, max, otherwise) => {
 	return Math.floor(value);
 };
 
+// fixed lists the options of which only the default value is supported.
+const fixed = {
+	__proto__: null, roundingMode: "halfExpand", roundingIncrement: "1", roundingPriority: "auto", trailingZeroDisplay: "auto", currencySign: "standard",
+	numberingSystem: "latn", calendar: "gregory", dayPeriod: "", caseFirst: "false", ignorePunctuation: "false",
+};
+
 const given = (options) => {
 	if (options === null) throw new TypeError("Cannot convert undefined or null to object");
+	for (const name in options) {
+		if (name in fixed && String(options[name] ?? fixed[name]) !== fixed[name]) host.ignored(name);
+	}
 	return options === undefined ? {} : Object(options);
 };
 
