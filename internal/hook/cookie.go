@@ -94,6 +94,7 @@ func cookieText(s string) string {
 }
 
 func (f *frame) cookieOptions(cookie *http.Cookie, options *goja.Object) {
+	native.WarnUnknown(f.vm, "response.cookie", options, "domain", "path", "maxAge", "expires", "secure", "httpOnly", "partitioned", "sameSite")
 	if v := options.Get("domain"); !native.Missing(v) {
 		cookie.Domain = cookieText(v.String())
 	}

@@ -46,3 +46,22 @@ func TestQueryIndex(t *testing.T) {
 		}
 	}
 }
+
+// The query has an index and keeps deleted entries. URLSearchParams has neither, so it serves as a model.
+func TestQueryAgainstSearchParams(t *testing.T) {
+	const code = `const model = new URLSearchParams("q=1&q=2&z=+x");
+	for (let i = 0, n = 1; i < 300; i++) {
+		n = n * 16807 % 2147483647;
+		const op = ["append", "append", "set", "delete"][n % 4], name = "k" + n % 23;
+		const [got, want] = [q.query, model].map((p) => {
+			op === "delete" ? p.delete(name) : p[op](name, String(i));
+			return JSON.stringify([p.has(name), p.getAll(name), p.getAll("k" + i % 23)]);
+		});
+		if (got !== want) throw new Error([i, op, name, got, want].join(" "));
+	}
+	s.send(String(model))`
+	r := get()
+	if w, err := serve(t, newPool(t, handlerModule(code), js.Limits{}), r); err != nil || r.URL.RawQuery != w.Body.String() {
+		t.Errorf("got %s, error %v, want %s", r.URL.RawQuery, err, w.Body)
+	}
+}

@@ -3,6 +3,7 @@ package hook
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dop251/goja"
@@ -15,7 +16,7 @@ import (
 type kept struct {
 	kind keptKind
 	data []byte // JSON, or the bytes of a buffer
-	v    any    // a primitive value or a time.Time
+	v    any    // a primitive value, a time.Time or a class name
 }
 
 type keptKind uint8
@@ -24,7 +25,7 @@ const (
 	keptPlain  keptKind = iota // v is a primitive
 	keptJSON                   // data is JSON
 	keptBuffer                 // data is the content of an ArrayBuffer
-	keptBytes                  // data is the content of a typed array
+	keptBytes                  // data is the content of a typed array or DataView, and v its class name
 	keptDate                   // v is a time.Time
 )
 
@@ -49,11 +50,10 @@ func (c *vmCache) keep(key string, v goja.Value) kept {
 		return kept{v: v.Export()}
 	}
 	if data, ok := c.vm.Bytes(v); ok {
-		kind := keptBytes
 		if obj.ExportType() == reflect.TypeFor[goja.ArrayBuffer]() {
-			kind = keptBuffer
+			return kept{kind: keptBuffer, data: slices.Clone(data)}
 		}
-		return kept{kind: kind, data: slices.Clone(data)}
+		return kept{kind: keptBytes, data: slices.Clone(data), v: viewClass(obj)}
 	}
 	switch class := native.TypeName(v); class {
 	case "Date":
@@ -68,6 +68,17 @@ func (c *vmCache) keep(key string, v goja.Value) kept {
 		c.vm.ThrowType("ctx.set(%q): a %s cannot be kept%s; use a string, number, boolean, plain object, array, Date or ArrayBuffer", key, class, hint)
 	}
 	return c.keepJSON(v)
+}
+
+// viewClass returns the name of the global class that recreates view from its bytes.
+func viewClass(view *goja.Object) string {
+	if class, ok := view.Get("constructor").(*goja.Object); ok && native.Text(class.Get("name")) == "Buffer" {
+		return "Buffer"
+	}
+	if name := native.TypeName(view); name == "DataView" || strings.HasSuffix(name, "Array") {
+		return name
+	}
+	return "Uint8Array"
 }
 
 func (c *vmCache) keepJSON(v goja.Value) kept {
@@ -88,7 +99,7 @@ func (k kept) value(c *vmCache) goja.Value {
 	case keptBuffer:
 		return c.vm.ArrayBuffer(slices.Clone(k.data))
 	case keptBytes:
-		return native.Uint8Array(c.vm, slices.Clone(k.data))
+		return native.Construct(c.vm, k.v.(string), c.vm.ArrayBuffer(slices.Clone(k.data)))
 	case keptDate:
 		return native.Construct(c.vm, "Date", c.rt.ToValue(k.v.(time.Time).UnixMilli()))
 	}

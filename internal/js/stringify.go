@@ -12,16 +12,16 @@ import (
 
 // Stringify serializes v like JSON.stringify(v). It returns nil if JSON.stringify would return undefined. An exception,
 // such as from a cycle or a toJSON method, is returned as the error. A number from ParseJSON is written with its
-// original digits if formatting it as a float64 would change its value.
+// original digits if formatting it as a float64 would change its value. A Promise, Map or Set causes a warning.
 func (vm *VM) Stringify(v goja.Value) ([]byte, error) {
-	w := jsonWriter{vm: vm}
+	w := jsonWriter{vm: vm, warn: true}
 	return w.try(v)
 }
 
 // WriteJSON is like Stringify, but writes every number from ParseJSON exactly as it was read. For example, 1.50 is not
 // shortened to 1.5. Use it for data that is being forwarded.
 func (vm *VM) WriteJSON(v goja.Value) ([]byte, error) {
-	w := jsonWriter{vm: vm, literals: true}
+	w := jsonWriter{vm: vm, literals: true, warn: true}
 	return w.try(v)
 }
 
@@ -32,6 +32,7 @@ type jsonWriter struct {
 	open     []*goja.Object        // objects being written, outermost first, up to shallowJSON
 	deep     map[*goja.Object]bool // objects being written that are nested deeper than shallowJSON
 	literals bool                  // whether parsed numbers are written as they were read
+	warn     bool                  // whether to warn about objects whose content JSON omits
 	replacer goja.Callable         // may be nil
 	selected bool                  // whether to write only the properties in keys
 	keys     []string              // WTF-8
@@ -230,7 +231,11 @@ func (w *jsonWriter) object(obj *goja.Object, lazy *lazyJSON) bool {
 	if _, ok := goja.AssertFunction(obj); ok { // a callable proxy
 		return false
 	}
-	if t := obj.ExportType(); class != "Date" && t != nil && t != objectType && t != setType && t.Implements(marshaler) { // a Go value
+	t := obj.ExportType()
+	if w.warn && (t == promiseType || t == mapType || t == setType && class != "Array") {
+		WarnOnce(w.vm, "a Promise, Map or Set becomes {} in JSON: await it, or convert it to an array")
+	}
+	if class != "Date" && t != nil && t != objectType && t != setType && t.Implements(marshaler) { // a Go value
 		data, err := obj.Export().(json.Marshaler).MarshalJSON()
 		if err != nil {
 			w.vm.Throw(err)

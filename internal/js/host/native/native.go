@@ -9,6 +9,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dop251/goja"
@@ -182,6 +183,14 @@ func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 		fn(call.Argument(0))
 		return goja.Undefined()
 	}))
+}
+
+// WarnUnknown logs a warning if options has a property other than the given ones. The message omits that property,
+// because [js.WarnOnce] keeps every distinct message in memory.
+func WarnUnknown(vm *js.VM, what string, options *goja.Object, names ...string) {
+	if slices.ContainsFunc(options.Keys(), func(key string) bool { return !slices.Contains(names, key) }) {
+		js.WarnOnce(vm, what+": an unknown option is ignored: expected only "+strings.Join(names, ", "))
+	}
 }
 
 // class returns the class name of obj.

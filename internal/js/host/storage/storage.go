@@ -72,6 +72,7 @@ func ttl(vm *js.VM, options goja.Value) time.Duration {
 	if !ok {
 		vm.ThrowType("setCache: expected options like { ttl: 60 }, got %s", native.TypeName(options))
 	}
+	native.WarnUnknown(vm, "setCache", obj, "ttl")
 	v := obj.Get("ttl")
 	if native.Missing(v) {
 		return forever
