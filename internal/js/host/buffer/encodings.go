@@ -58,14 +58,14 @@ func (c *class) encodingOf(v goja.Value) *encoding {
 	return e
 }
 
-// encode converts the string v to bytes in the named encoding. As in Node.js, a name that is empty or not a string,
+// encode converts the string v to bytes in the named encoding. As in Node.js, a name that is empty or a number,
 // such as the index in list.map(Buffer.from), means UTF-8.
 func (c *class) encode(v, name goja.Value) []byte {
 	s, ok := v.ToString().(goja.String)
 	if !ok {
 		c.vm.ThrowType("Buffer: expected a string, got %s", native.TypeName(v))
 	}
-	if !goja.IsString(name) || !name.ToBoolean() {
+	if goja.IsNumber(name) || !native.Truthy(name) {
 		name = goja.Undefined()
 	}
 	return c.encodingOf(name).decode(s)
