@@ -115,6 +115,39 @@ func (s *Service) Warnings() (warnings []string) {
 			warnings = append(warnings, index("urls", i)+" is a single URL, not several; make each URL an element of the list")
 		}
 	}
+	return append(warnings, s.proxyWarnings()...)
+}
+
+// proxyWarnings reports options of `proxy` that do not have their effect.
+func (s *Service) proxyWarnings() (warnings []string) {
+	type selection struct {
+		Weights  []int
+		Fallback *selection
+	}
+	var proxy struct {
+		Balancing struct {
+			Policy selection `json:"selection_policy"`
+		} `json:"load_balancing"`
+		Checks struct {
+			Passive struct {
+				Duration Duration `json:"fail_duration"`
+				Latency  Duration `json:"unhealthy_latency"`
+				Statuses []int    `json:"unhealthy_status"`
+				MaxFails int      `json:"max_fails"`
+			}
+		} `json:"health_checks"`
+	}
+	if json.Unmarshal(s.Proxy, &proxy) != nil {
+		return nil
+	}
+	for p := proxy.Balancing.Policy.Fallback; p != nil; p = p.Fallback {
+		if p.Weights != nil && (len(p.Weights) != len(s.URLs) || s.Discovery != "") {
+			warnings = append(warnings, "the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery")
+		}
+	}
+	if p := proxy.Checks.Passive; p.Duration == 0 && (p.Latency > 0 || len(p.Statuses) > 0 || p.MaxFails > 0) {
+		warnings = append(warnings, "proxy.health_checks.passive counts no failures; set fail_duration")
+	}
 	return warnings
 }
 

@@ -43,3 +43,17 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 		check(Route{Rewrite: rewrite}, want)
 	}
 }
+
+func TestWarnsOfIneffectiveProxyOptions(t *testing.T) {
+	for proxy, want := range map[string]int{
+		`{"load_balancing": {"selection_policy": {"fallback": {"weights": [1]}}}}`:       1,
+		`{"load_balancing": {"selection_policy": {"fallback": {"weights": [1, 2]}}}}`:    0,
+		`{"health_checks": {"passive": {"unhealthy_request_count": 1, "max_fails": 2}}}`: 1,
+		`{"health_checks": {"passive": {"unhealthy_request_count": 1}}}`:                 0,
+		`{"health_checks": {"passive": {"fail_duration": "1s", "max_fails": 2}}}`:        0,
+	} {
+		if got := (&Service{URLs: []string{"http://a", "http://b"}, Proxy: []byte(proxy)}).Warnings(); len(got) != want {
+			t.Errorf("%s: %q", proxy, got)
+		}
+	}
+}
