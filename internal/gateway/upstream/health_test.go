@@ -64,6 +64,16 @@ func TestSlowRequestIsNoOutage(t *testing.T) {
 				t.Errorf("%+v", f.health(0))
 			}
 		},
+		"it succeeds beyond unhealthy_latency": func(t *testing.T) {
+			t.Helper()
+			res := withChecks(`"passive": {"fail_duration": "30s", "unhealthy_latency": "1s"}`)
+			res.RequestTimeout = 0
+			f := newFleet(res, responds)
+			f.get(t.Context(), report)
+			if c := f.get(t.Context(), "/"); c.status != http.StatusOK || !f.health(0).Ejected {
+				t.Errorf("%d, %+v", c.status, f.health(0))
+			}
+		},
 		"no other upstream is left": func(t *testing.T) {
 			t.Helper()
 			f := newFleet(withChecks(passive), responds)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -17,9 +18,14 @@ type pool struct {
 	bound   bool            // targets have their health
 }
 
-// current returns the pool of the service. Before its first addresses are known, it waits for them.
+// current returns the pool of the service. Before its first addresses are known, it waits for them, up to totalTimeout.
 func (s *Service) current(ctx context.Context) *pool {
 	p := s.pool.Load()
+	if len(p.targets) == 0 && s.Resource.TotalTimeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(s.Resource.TotalTimeout))
+		defer cancel()
+	}
 	for _, l := range p.lookups {
 		if len(p.targets) > 0 {
 			break

@@ -262,8 +262,8 @@ func (x *Exchange) recordHealth(v verdict) {
 	switch {
 	case v.evidence == unreachable:
 		h.count(x.passive(), true)
-	case v.listed: // a request that has already failed elsewhere may be the cause
-		h.count(x.passive(), len(x.blamed) == 1)
+	case v.listed: // the request may be the cause if it was only slow, or has already failed elsewhere
+		h.count(x.passive(), len(x.blamed) == 1 && x.passive().listsStatus(v.status))
 	case v.evidence == suspect:
 		x.suspects = append(x.suspects, h)
 	}
