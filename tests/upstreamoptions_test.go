@@ -1,11 +1,16 @@
 package tests
 
 import (
+	"bufio"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
@@ -48,6 +53,7 @@ func TestUnusualResponses(t *testing.T) {
 			w.WriteHeader(http.StatusEarlyHints)
 		default:
 			w.Header()["Content-Type"] = nil
+			w.Header().Set("Cache-Control", "max-age=600")
 			w.Header().Set("X-Content-Type-Options", "nosniff")
 			fmt.Fprint(w, "<html>")
 		}
@@ -56,8 +62,11 @@ func TestUnusualResponses(t *testing.T) {
 	up.StartTLS()
 	t.Cleanup(up.Close)
 	g.eachKind(t, "s", fields{"tlsSkipVerify": true, "connectTimeout": "1m"}, []string{up.URL}, func(t *testing.T, g *gateway, name string) {
-		if res := g.do(harness.Request{URL: "/" + name}); res.Header["Content-Type"] != nil || res.Body != "<html>" {
-			t.Errorf("with nosniff: %v", res)
+		g.route("cached-"+name, name, "", fields{"use": []fields{{"cache": fields{}}}})
+		for _, prefix := range []string{"/", "/call-", "/cached-", "/cached-"} {
+			if res := g.do(harness.Request{URL: prefix + name}); res.Header["Content-Type"] != nil || res.Body != "<html>" {
+				t.Errorf("%s with nosniff: %v", prefix, res)
+			}
 		}
 		_, responses := g.dial("GET /%s?hints HTTP/1.0\r\nHost: a\r\n\r\n", name)
 		if status, _ := nextResponse(t, responses); status != http.StatusOK {
@@ -117,5 +126,75 @@ func TestPartialDiscovery(t *testing.T) {
 	close(conn.land)
 	if err := <-conn.landed; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestBuffersPassStreams(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	g.service("s", fields{"proxy": fields{"request_buffers": 4096, "response_buffers": 4096}}, "http://"+listen(t, func(c net.Conn) {
+		if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
+			fmt.Fprintf(c, "HTTP/1.1 200 OK\r\nContent-Type: %s\r\n\r\nx", r.URL.RawQuery)
+			_, _ = io.Copy(io.Discard, c)
+		}
+	}))
+	g.route("s", "s", "", nil)
+	for kind, rest := range map[string]string{
+		"text/event-stream":        "\r\n",
+		"application/connect+json": "Content-Length: 1\r\n\r\nx",
+		"application/grpc":         "Content-Type: application/grpc\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n",
+	} {
+		conn, responses := g.dial("POST /s?%s HTTP/1.1\r\nHost: a\r\n%s", kind, rest)
+		_ = conn.SetReadDeadline(time.Now().Add(45 * time.Second))
+		res, err := http.ReadResponse(responses, nil)
+		if err == nil {
+			_, err = io.ReadFull(res.Body, make([]byte, 1))
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", kind, err)
+		}
+		_ = conn.Close()
+	}
+}
+
+// A sticky session moves only to an upstream that has served the request.
+func TestStickyCookieAfterRetries(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	a, b, closing := harness.NewUpstream(t, "a", harness.HTTP).URL, harness.NewUpstream(t, "b", harness.HTTP).URL, "http://"+listen(t, closeAfterRequest)
+	policy := fields{"policy": "cookie", "fallback": fields{"policy": "first"}}
+	for status, urls := range map[int][]string{200: {closing, a}, 429: {a, b}, 502: {closing}} {
+		name := fmt.Sprint("s", status)
+		g.service(name, fields{"retryOn": []int{429}, "connectTimeout": "1m", "proxy": fields{"load_balancing": fields{"selection_policy": policy}}}, urls...)
+		g.route(name, name, "", nil)
+		res := g.do(harness.Request{URL: fmt.Sprintf("/%s?status=%d", name, status)})
+		if cookies := res.Header["Set-Cookie"]; res.Status != status || len(cookies) != map[int]int{200: 1}[status] {
+			t.Errorf("%s: got %d with %q", name, res.Status, cookies)
+		}
+	}
+}
+
+// A check with a body and a space in its query passes, although the upstream closes each connection as it is reused.
+func TestActiveCheckWithBody(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	var checks atomic.Int64
+	active := fields{"uri": "/?q=a b", "method": "POST", "body": "x", "interval": "100ms", "timeout": "1m", "passes": 10_000}
+	g.service("s", fields{"connectTimeout": "1m", "proxy": fields{"health_checks": fields{"active": active}}}, "http://"+listen(t, func(c net.Conn) {
+		checks.Add(1)
+		if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
+			_, _ = io.Copy(io.Discard, r.Body)
+			fmt.Fprint(c, "HTTP/1.1 204 No Content\r\n\r\n")
+			closeAfterRequest(c)
+		}
+	}))
+	g.eventually(func() error {
+		if n := checks.Load(); n < 3 {
+			return fmt.Errorf("%d checks", n)
+		}
+		return nil
+	})
+	if h := g.health("s").Upstreams[0]; !h.Healthy {
+		t.Errorf("%+v", h)
 	}
 }

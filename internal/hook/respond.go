@@ -69,6 +69,9 @@ func (s *Scope) addHeader(a *fetch.Answer) {
 		}
 		h[name] = values
 	}
+	if a.Header["X-Content-Type-Options"] != nil && h["Content-Type"] == nil {
+		h["Content-Type"] = nil // net/http would guess a type despite nosniff
+	}
 }
 
 // beginStream sends the header of a script-generated response, once.

@@ -2,11 +2,13 @@ package proxy
 
 import (
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
@@ -17,6 +19,8 @@ type call struct {
 	out          http.Request // with the header for the upstream, before the changes of a `proxy` object
 	via          upstream.Via
 	selector     *selector // nil for round robin
+	cookie       string    // the Set-Cookie value that selector has added, or ""
+	buffer       int64     // response_buffers
 	ref          ref       // on the service's proxy, if it has one
 	placeholders proxyPlaceholders
 }
@@ -34,7 +38,25 @@ func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 
 // Pick implements [upstream.Picker].
 func (c *call) Pick(eligible []*upstream.Target) *upstream.Target {
-	return c.selector.pick(eligible, &c.out, c.w)
+	c.dropCookie()
+	before := len(c.w.Header()["Set-Cookie"])
+	t := c.selector.pick(eligible, &c.out, c.w)
+	if cookies := c.w.Header()["Set-Cookie"]; len(cookies) > before {
+		c.cookie = cookies[before]
+	}
+	return t
+}
+
+// dropCookie keeps a sticky session from moving to an upstream that has not served the request either.
+func (c *call) dropCookie() {
+	if c.cookie == "" {
+		return
+	}
+	h := c.w.Header()
+	if h["Set-Cookie"] = slices.DeleteFunc(slices.Clone(h["Set-Cookie"]), func(v string) bool { return v == c.cookie }); len(h["Set-Cookie"]) == 0 {
+		delete(h, "Set-Cookie")
+	}
+	c.cookie = ""
 }
 
 // roundTrip runs the exchange.
@@ -44,10 +66,16 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	}
 	res, err := c.x.RoundTrip(r, &c.via)
 	c.ref.markResponded()
+	if err != nil && c.x.Attempts.Outcome == tail.Upstream || err == nil && slices.Contains(c.x.Service.Resource.RetryOn, res.StatusCode) {
+		c.dropCookie()
+	}
 	if p := &c.placeholders; err == nil {
 		p.status, p.reason, p.header, p.latency = res.StatusCode, res.Status, res.Header, time.Since(c.x.Progress().Began)
 		if h := c.w.Header(); res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil && h["Content-Type"] == nil {
 			h["Content-Type"] = nil // net/http would guess a type despite nosniff
+		}
+		if c.buffer > 0 && res.StatusCode != http.StatusSwitchingProtocols && !request.IsStream(res.Header) && !upstream.IsRPCStream(res.Header) {
+			upstream.Prefetch(res, c.buffer)
 		}
 	}
 	return res, err

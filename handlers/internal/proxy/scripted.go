@@ -69,7 +69,7 @@ func (s scripted) Probe(service *upstream.Proxied, key upstream.TransportKey, r 
 	r = r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer()))
 	err = s.with(service, func(own *serviceProxy) error {
 		pool, err := own.transports.get(key)
-		if key.Check = err == nil && pool.fallback.MaxConnsPerHost > 0; key.Check {
+		if key.Check = err == nil && (r.Close || pool.fallback.MaxConnsPerHost > 0); key.Check {
 			pool, err = own.transports.get(key)
 		}
 		if err == nil {

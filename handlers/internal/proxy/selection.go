@@ -78,6 +78,9 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 		}
 	}
 	chosen := s.policy.Select(pool, r, w)
+	if chosen == nil && s.policy.last.Weights == nil { // round robin gives up if concurrent requests take all eligible turns
+		chosen = s.policy.Select(slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool { return up == s.full }), r, w)
+	}
 	for _, t := range eligible {
 		if s.pool[t.Index] == chosen {
 			return t

@@ -20,7 +20,8 @@ import (
 // serviceProxy holds the selection policy, the connections and the reverse proxy of a service with a `proxy` object.
 type serviceProxy struct {
 	handler    *reverseproxy.Handler
-	upgrades   *reverseproxy.Handler    // handler without buffers, which would wait for the end of a tunnel
+	streams    *reverseproxy.Handler    // handler without request_buffers, which would wait for the end of a stream
+	buffer     int64                    // response_buffers, which handler would also apply to streams
 	selector   atomic.Pointer[selector] // for the targets of the last request
 	transports *transports
 	ownHost    bool // the object sets the Host header
@@ -52,11 +53,12 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		return nil, err
 	}
 	s.selector.Store(newSelector(policy, service, p.counter))
-	if s.upgrades = h; h.RequestBuffers != 0 || h.ResponseBuffers != 0 {
-		s.upgrades = new(*h) // it shares the list of open connections
-		s.upgrades.RequestBuffers, s.upgrades.ResponseBuffers = 0, 0
+	s.buffer, h.ResponseBuffers = h.ResponseBuffers, 0
+	if s.streams = h; h.RequestBuffers != 0 {
+		s.streams = new(*h) // it shares the list of open connections
+		s.streams.RequestBuffers = 0
 	}
-	s.refCount = refCount{stop: cancel, closeEarly: h.StreamCloseDelay > 0, close: func() { allProxies.cleanup(s.upgrades); s.transports.close() }}
+	s.refCount = refCount{stop: cancel, closeEarly: h.StreamCloseDelay > 0, close: func() { allProxies.cleanup(s.streams); s.transports.close() }}
 	return s, nil
 }
 
@@ -110,9 +112,10 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 		c.selector = newSelector(c.selector.policy, service, c.selector.counter)
 		s.selector.Store(c.selector)
 	}
-	if r.Method == http.MethodConnect || r.ContentLength == 0 && r.Header["Upgrade"] != nil {
-		return c.serveWith(s.upgrades, r)
+	if r.Method == http.MethodConnect || r.ContentLength == 0 && r.Header["Upgrade"] != nil || r.ContentLength < 0 && upstream.IsRPCStream(r.Header) {
+		return c.serveWith(s.streams, r)
 	}
+	c.buffer = s.buffer
 	if s.fast && f.accepts(r) {
 		return f.forward(c)
 	}

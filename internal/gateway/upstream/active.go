@@ -44,7 +44,7 @@ type activeCheck struct {
 
 // Prober is a [Forwarder] that can send active health checks.
 type Prober interface {
-	// Probe sends a request over the connections of a service.
+	// Probe sends a request over the connections of a service. One with Close gets a new connection.
 	Probe(service *Proxied, key TransportKey, r *http.Request) (*http.Response, error)
 	// Changed announces that an address has begun to pass or to fail its checks.
 	Changed(address string, healthy bool)
@@ -93,7 +93,8 @@ func (c *checker) check(ctx context.Context, p *probe) (result string, passed bo
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(c.Timeout), checkTimeout))
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, c.Method, p.target.Scheme+"://"+p.address+c.URI, strings.NewReader(c.Body))
+	uri := strings.ReplaceAll(c.URI, " ", "%20") // net/url does not escape a query
+	req, err := http.NewRequestWithContext(ctx, c.Method, p.target.Scheme+"://"+p.address+uri, strings.NewReader(c.Body))
 	if err != nil {
 		return err.Error(), false
 	}
@@ -184,6 +185,7 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 	}
 	out.URL.Scheme, out.URL.Host = p.target.Scheme, p.address
+	out.Close = !isSafe(out.Method) || out.ContentLength > 0 // it would not be resent if an idle connection were closed
 	if own {
 		out = credentials.sign(out)
 	}

@@ -84,7 +84,7 @@ func (x *Exchange) send(req *http.Request, via *Via) (res *http.Response, moveOn
 	if err == nil {
 		res.Request = out // without the credential
 		if moveOn = x.retriesOn(res.StatusCode) && x.mayMoveOn(); moveOn {
-			prefetch(res) // within the timeouts
+			Prefetch(res, readAhead) // within the timeouts
 		}
 	}
 	if timeout := x.watchdog.stop(); timeout != nil {

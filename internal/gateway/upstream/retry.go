@@ -67,9 +67,13 @@ func (x *Exchange) bufferLimit(r *http.Request, via *Via) (limit int64) {
 
 // mayBeDuplex reports whether the client may wait for the response before it ends the request.
 func mayBeDuplex(r *http.Request) bool {
-	kind := r.Header.Get("Content-Type")
-	return r.Method == http.MethodConnect || r.Header["Incremental"] != nil ||
-		r.ContentLength < 0 && (strings.HasPrefix(kind, "application/grpc") || strings.HasPrefix(kind, "application/connect+"))
+	return r.Method == http.MethodConnect || r.Header["Incremental"] != nil || r.ContentLength < 0 && IsRPCStream(r.Header)
+}
+
+// IsRPCStream reports whether a body is a sequence of gRPC or Connect messages.
+func IsRPCStream(h http.Header) bool {
+	kind := h.Get("Content-Type")
+	return strings.HasPrefix(kind, "application/grpc") || strings.HasPrefix(kind, "application/connect+")
 }
 
 // attempts is the only loop that sends a request again.
@@ -271,11 +275,11 @@ func (h *heldResponse) drop() {
 	}
 }
 
-// prefetch reads the start of a body into memory.
-func prefetch(res *http.Response) {
-	data, err := io.ReadAll(io.LimitReader(res.Body, readAhead))
+// Prefetch reads up to limit bytes of a body into memory.
+func Prefetch(res *http.Response, limit int64) {
+	data, err := io.ReadAll(io.LimitReader(res.Body, limit))
 	rest := io.Reader(res.Body)
-	if err != nil || len(data) < readAhead {
+	if err != nil || int64(len(data)) < limit {
 		rest = failedReader{cmp.Or(err, io.EOF)}
 	}
 	res.Body = struct {

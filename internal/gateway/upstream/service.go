@@ -67,7 +67,7 @@ type TransportKey struct {
 	GRPC bool
 	// Upgrade is set for upgrades over TLS, which need HTTP/1.1. For WebSockets, net/http selects that by itself.
 	Upgrade bool
-	// Check is set for active health checks that must not wait for the connections of requests.
+	// Check is set for active health checks that must not share the connections of requests.
 	Check bool
 	// ServerName is the name that the certificate of a discovered address must have.
 	ServerName string
