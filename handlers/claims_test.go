@@ -72,6 +72,8 @@ func TestClaimNames(t *testing.T) {
 		"{http.auth.user.exp} > {http.auth.user.https://shop.test/profile.level}": 403,
 		"int({http.auth.user.exp}) == {http.auth.user.exp}":                       403,
 		"{http.auth.user.a.c.d} && method('GET')":                                 403,
+		"'shop' in {http.auth.user.resource_access}":                              403,
+		"'roles' in {http.auth.user.resource_access}":                             200,
 		"!{http.auth.user.a.c.d}":                                                 200,
 		"{http.auth.user.a} != null && {http.auth.user.a} != ''":                  403,
 		"'own' in {http.auth.user.https://shop.test/roles}":                       403,

@@ -67,6 +67,25 @@ func TestWhenBrackets(t *testing.T) {
 	}
 }
 
+func TestWhenCombinationsAndEscapes(t *testing.T) {
+	for when, targets := range map[string]map[string]int{
+		"{query.a} == 'x' && {query.b} == 'x'":                       {"/?a=x&a=y&b=y&b=x": 403, "/?A=y&a=x&b[]=x": 403, "/?a=x&a=y&b=y&b=z": 200},
+		"{query.a} == 'x' && {cookie.c} == 'x' && {header.H} == 'x'": {"/?a=y&a=x": 403, "/?a=y&a=z": 200, "/?a&a&a&a&a": 403},
+		"{uri}.startsWith('/admin')":                                 {"/%61dmi%6E": 403, "/%62dmin": 200, "/%2561dmin": 200},
+		"{query}.contains('debug')":                                  {"/?%64ebug": 403, "/?%65bug": 200},
+		"!{uri}.contains('%')":                                       {"/%61": 200},
+		"{query.from} > {query.to}":                                  {"/": 200, "/?to=2030-01-01": 200, "/?from=5": 403},
+	} {
+		for target, want := range targets {
+			r := httptest.NewRequest("GET", target, nil)
+			r.Header["Cookie"], r.Header["H"] = []string{"c=x; c=y"}, []string{"y", "x"}
+			if w := through(t, r, "192.0.2.1", resource.Step{Policy: "ip", Options: json.RawMessage(`{"deny": "192.0.2.1"}`), When: when}); w.Code != want {
+				t.Errorf("%s with %s: got %d, want %d", when, target, w.Code, want)
+			}
+		}
+	}
+}
+
 func TestWhenValues(t *testing.T) {
 	for when, cookies := range map[string]map[string]int{
 		"{cookie.a}.startsWith('x@')": {
@@ -92,6 +111,8 @@ func TestWhenNeverMatches(t *testing.T) {
 	p := testPolicies(t)
 	for when, want := range map[string]int{
 		"path('admin/*')": 1, `path('/a', "b")`: 1, "host('a.test:80')": 1, "host('https://a.test')": 1, "{method} in ['post']": 1, "{header.Host} == 'a'": 1,
+		"{uri}.startsWith('/a')": 1, "{http.request.orig_uri} == '/a'": 1, "{header.Cookie}.contains('a=b')": 1, "{query} != '' && {query.a} == 'b'": 0,
+		"{http.auth.user.tags} == 'a'": 1, "{http.auth.user.cognito:groups} in ['a']": 1, "'a' in {http.auth.user.roles} || {http.auth.user.tags} == ''": 0,
 		"path('/a,b', '*.js') && host('a.test', 'fe80::1') && {method} == 'GET' && path_regexp('a')": 0,
 	} {
 		if got := p.Warnings([]resource.Step{{Module: "m", When: when}}, []string{"m"}, nil); len(got) != want {

@@ -2,6 +2,7 @@ package chain
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -67,6 +68,13 @@ func Lint(sources []resource.Step, names []string, where policy.LintContext) (wa
 	return warnings
 }
 
+var (
+	// encodedInput matches a test of a placeholder that is not percent-decoded, other than for emptiness.
+	encodedInput = regexp.MustCompile(`(\{(?:http\.request\.)?(?:(?:orig_)?(?:uri|query|uri\.query)|header\.Cookie)\})(?:\.[^s]|\.starts|\s*(?:[!=]=|in)[\s\[]*['"][^'"])`)
+	// comparedList matches a comparison that misses users with a second group, role, scope or tag.
+	comparedList = regexp.MustCompile(`(\{http\.auth\.user\.(?:[^{}]*[.:/])?(?:groups|roles|permissions|scope|scp|tags)\})\s*(?:[!=]=|in)[\s\[]*['"][^'"]`)
+)
+
 func (st *linted) lint(where policy.LintContext) (warnings []string) {
 	if linter, ok := st.handler.(policy.Linter); ok {
 		warnings = linter.Lint(where)
@@ -87,6 +95,12 @@ func (st *linted) lint(where policy.LintContext) (warnings []string) {
 	}
 	if where.Routed != nil && !st.identified && strings.Contains(st.When, "{http.auth.user.") {
 		warnings = append(warnings, "has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
+	}
+	if found := encodedInput.FindStringSubmatch(st.When); found != nil && st.Traits.Guard != policy.NoGuard && !strings.Contains(st.When, "%") {
+		warnings = append(warnings, "has a condition on "+found[1]+", which clients can spell in several ways: use {path}, {query.name} or {cookie.name}")
+	}
+	if found := comparedList.FindStringSubmatch(st.When); found != nil {
+		warnings = append(warnings, "compares all of "+found[1]+" as one string: to find an item, write 'item' in "+found[1])
 	}
 	return append(warnings, lintComparisons(st.When)...)
 }

@@ -72,6 +72,7 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.reads.uri = c.reads.uri && !strings.Contains(source, "%") // such a condition is about the escapes
 	checked, issues := env.Check(parsed)
 	if issues.Err() != nil {
 		return nil, errors.New(issues.Errors()[0].Message)
@@ -147,6 +148,8 @@ func (c *Condition) inspect(e ast.Expr) error {
 		return fmt.Errorf("%s cannot be used here", strings.Trim(name, "_@"))
 	case name == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
 		readWith(listFunc, args[1])
+	case strings.ContainsAny(name, "<>") && !hasLiteral(args, types.StringType):
+		readWith(orderedFunc, args...)
 	case needsTypes(name, args) && !hasLiteral(args, types.StringType):
 		readWith(typedFunc, args...)
 	case hasLiteral(args, types.NullType): // an unset placeholder equals both '' and null

@@ -25,9 +25,10 @@ const (
 	requestVar      = caddyhttp.CELRequestVarName
 	placeholderFunc = caddyhttp.CELPlaceholderFuncName // returns '' for an unset placeholder
 	nullableFunc    = "ph_or_null"
-	typedFunc       = "ph_typed"  // for comparisons with a boolean or a number, which no string equals
-	stringFunc      = "ph_string" // for comparisons with a string, which the number in {port} never equals
-	listFunc        = "ph_list"   // for the right side of in
+	typedFunc       = "ph_typed"   // for comparisons with a boolean or a number, which no string equals
+	orderedFunc     = "ph_ordered" // the same for < and >, where an unset placeholder is ''
+	stringFunc      = "ph_string"  // for comparisons with a string, which the number in {port} never equals
+	listFunc        = "ph_list"    // for the right side of in
 )
 
 var requestType = sync.OnceValue(func() *cel.Type { return cel.OpaqueType("http.Request") })
@@ -53,7 +54,9 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 		}))
 	}
 	all := []cel.EnvOption{cel.ClearMacros(), cel.Variable(requestVar, requestType())}
-	for name, unset := range map[string]ref.Val{placeholderFunc: types.String(""), stringFunc: types.String(""), nullableFunc: types.NullValue, typedFunc: types.NullValue} {
+	for name, unset := range map[string]ref.Val{
+		placeholderFunc: types.String(""), stringFunc: types.String(""), orderedFunc: types.String(""), nullableFunc: types.NullValue, typedFunc: types.NullValue,
+	} {
 		all = append(all, function(name, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
 			switch value := in.placeholder(string(key.(types.String))).(type) {
 			case nil:
@@ -61,7 +64,7 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			case string:
 				if value == "" { // also a missing header or claim
 					return unset
-				} else if name == typedFunc {
+				} else if name == typedFunc || name == orderedFunc {
 					return typed(value)
 				}
 				return types.String(value)
@@ -121,6 +124,12 @@ func (cc *Compiler) precompileMatcher(node interpreter.Interpretable) (interpret
 	return interpreter.NewCall(node.ID(), call.Function(), call.OverloadID(), call.Args()[:1], func(r ...ref.Val) ref.Val { return r[0].(input).match(m) }), err
 }
 
+// tokenClaims has the claims that a placeholder's string cannot represent.
+type tokenClaims interface {
+	Opaque(name string) string
+	List(name string) []string
+}
+
 // input is a request as CEL sees it: both the set of variables and the value of the only one.
 type input struct{ r *http.Request }
 
@@ -130,7 +139,7 @@ func (in input) placeholder(key string) any {
 	}
 	value, _ := in.r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get(key)
 	if name, ofUser := strings.CutPrefix(key, "http.auth.user."); ofUser && value == "" {
-		if claims, ok := request.StateOf(in.r).User.(interface{ Opaque(name string) string }); ok {
+		if claims, ok := request.StateOf(in.r).User.(tokenClaims); ok {
 			return claims.Opaque(name)
 		}
 	}
@@ -144,8 +153,8 @@ func (in input) list(key string) []string {
 		return nil
 	}
 	name, ofUser := strings.CutPrefix(key, "http.auth.user.")
-	if claims, ok := request.StateOf(in.r).User.(interface{ List(name string) []string }); ok && ofUser {
-		if items := claims.List(name); strings.Join(items, " ") == text { // unless a key's consumer takes precedence
+	if claims, ok := request.StateOf(in.r).User.(tokenClaims); ok && ofUser {
+		if items := claims.List(name); strings.Join(items, " ") == text || claims.Opaque(name) == text { // unless a key's consumer takes precedence
 			return items
 		}
 	}

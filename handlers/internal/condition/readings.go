@@ -19,7 +19,7 @@ import (
 type Reading struct {
 	Method string                   // replaces the request's, unless it is ""
 	URL    *url.URL                 // may be the request's
-	Nth    int                      // selects one value of each repeated field, from 1; 0 keeps all
+	Nth    int                      // selects a combination of repeated values, from 1; 0 keeps all
 	Param  func(name string) string // returns the parameters of the route for URL
 }
 
@@ -29,8 +29,10 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 	overlay := caddy.NewEmptyReplacer() // also takes the captures of regular expressions
 	changed := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlay))
 	changed.URL, changed.Method = as.URL, cmp.Or(as.Method, r.Method)
+	var picks map[field]int
 	if as.Nth > 0 {
-		changed.URL, changed.Header = c.reads.selectValues(as.URL, r.Header, as.Nth)
+		picks = c.reads.combination(r, as.Nth)
+		changed.URL, changed.Header = c.reads.selectValues(as.URL, r.Header, picks, as.Nth)
 	}
 	if len(c.placeholders) > 0 {
 		other, original := actual, ""
@@ -43,11 +45,10 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 			if name, ok := request.ParamName(key); ok {
 				return request.ParamValue(as.Param(name)), true
 			}
-			if name, ok := strings.CutPrefix(key, cookiePrefix); ok && as.Nth > 0 {
-				values := cookieReadings(r, name)
-				return values[min(as.Nth, len(values))-1], true
+			if name, ok := strings.CutPrefix(key, cookiePrefix); ok && picks[field{cookiePrefix, name}] > 0 {
+				return cookieReadings(r, name)[picks[field{cookiePrefix, name}]-1], true
 			}
-			if strings.HasPrefix(key, "http.request.uri") || strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path ||
+			if strings.HasPrefix(key, uriKey) || strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path ||
 				strings.HasPrefix(key, headerPrefix) {
 				return other.Get(key)
 			}

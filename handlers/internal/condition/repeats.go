@@ -1,8 +1,10 @@
 package condition
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -10,10 +12,12 @@ import (
 	"cel.dev/cel-go/common/types"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 )
 
-// The beginnings of the placeholders for headers and cookies.
+// The beginnings of the placeholders for the URI, headers and cookies.
 const (
+	uriKey       = "http.request.uri"
 	headerPrefix = "http.request.header."
 	cookiePrefix = "http.request.cookie."
 )
@@ -21,19 +25,25 @@ const (
 // fields lists what a condition reads of the parts of a request that upstreams understand differently.
 type fields struct {
 	method                  bool
+	uri                     bool // the percent-encoded URI or query
 	query, headers, cookies []string
 	unknown                 bool // the name of a parameter or header is computed, so it may read any
 }
 
 func (f *fields) addPlaceholder(key string) {
 	f.method = f.method || key == "http.request.method"
+	f.uri = f.uri || key == uriKey || key == uriKey+".query"
 	if name, ok := strings.CutPrefix(key, queryPrefix); ok {
-		f.query = append(slices.DeleteFunc(f.query, func(other string) bool { return other == name }), name)
+		f.query = appendNew(f.query, name)
 	} else if name, ok := strings.CutPrefix(key, headerPrefix); ok {
-		f.headers = append(f.headers, http.CanonicalHeaderKey(name))
+		f.headers = appendNew(f.headers, http.CanonicalHeaderKey(name))
 	} else if name, ok := strings.CutPrefix(key, cookiePrefix); ok {
-		f.cookies = append(f.cookies, name)
+		f.cookies = appendNew(f.cookies, name)
 	}
+}
+
+func appendNew(names []string, name string) []string {
+	return append(slices.DeleteFunc(names, func(other string) bool { return other == name }), name)
 }
 
 func (f *fields) addMatcher(matcher string, args []ast.Expr) {
@@ -55,32 +65,64 @@ func (f *fields) addMatcher(matcher string, args []ast.Expr) {
 	}
 }
 
-// Repeats returns the greatest number of values of a query parameter, header or cookie that the condition reads, or 0
-// if none is repeated.
-func (c *Condition) Repeats(r *http.Request) (most int) {
-	if c.reads.unknown { // no field has more values than there are
-		most = strings.Count(r.URL.RawQuery, "&") + 1
-		for _, values := range r.Header {
-			most = max(most, len(values))
-		}
-	}
-	for _, name := range c.reads.query {
+// field is a query parameter, header or cookie, by the parts of its placeholder, or the whole URI.
+type field struct{ prefix, name string }
+
+// count reports the number of readings of each field.
+func (f *fields) count(r *http.Request, report func(field, int)) {
+	for _, name := range f.query {
 		count, respelled := countParam(r.URL.RawQuery, name)
 		if respelled {
 			count++ // for the reading without it
 		}
-		most = max(most, count)
+		report(field{queryPrefix, name}, max(count, 1))
 	}
-	for _, name := range c.reads.headers {
-		most = max(most, len(r.Header[name]))
+	for _, name := range f.headers {
+		report(field{headerPrefix, name}, max(len(r.Header[name]), 1))
 	}
-	for _, name := range c.reads.cookies {
-		most = max(most, len(cookieReadings(r, name)))
+	for _, name := range f.cookies {
+		report(field{cookiePrefix, name}, len(cookieReadings(r, name)))
 	}
-	if most < 2 {
+	if f.uri && (needlessEscape.MatchString(r.URL.RawPath) || needlessEscape.MatchString(r.URL.RawQuery)) {
+		report(field{prefix: uriKey}, 2) // as sent, and decoded
+	}
+}
+
+// Repeats returns the number of ways to combine the values of the fields that the condition reads, or 0 if there is only
+// one. An upstream may take the last value of one field and the first of another.
+func (c *Condition) Repeats(r *http.Request) int {
+	ways := 1
+	c.reads.count(r, func(_ field, count int) { ways = min(ways*count, router.MaxRepeats+1) })
+	if c.reads.unknown { // no field has more values than there are
+		ways = max(ways, strings.Count(r.URL.RawQuery, "&")+1)
+		for _, values := range r.Header {
+			ways = max(ways, len(values))
+		}
+	}
+	if ways < 2 {
 		return 0
 	}
-	return most
+	return ways
+}
+
+// combination returns the value of each field, from 1, in the nth combination. Beyond the last, it returns the last.
+func (f *fields) combination(r *http.Request, nth int) map[field]int {
+	picks, rest := map[field]int{}, nth-1
+	f.count(r, func(of field, count int) { picks[of], rest = rest%count+1, rest/count })
+	if rest > 0 {
+		f.count(r, func(of field, count int) { picks[of] = count })
+	}
+	return picks
+}
+
+// needlessEscape matches a percent-encoded unreserved character, which equals the plain one (RFC 3986, 2.3).
+var needlessEscape = regexp.MustCompile(`(?i)%(2[de]|3\d|[46][1-9a-f]|[57][\da]|5f|7e)`)
+
+func decodeUnreserved(text string) string {
+	return needlessEscape.ReplaceAllStringFunc(text, func(escape string) string {
+		plain, _ := url.PathUnescape(escape) // it is well-formed
+		return plain
+	})
 }
 
 // cookieReadings returns the values that upstreams may read for a cookie, at least one. Express and PHP decode values.
@@ -159,17 +201,20 @@ func cookieName(pair string) string {
 	return strings.TrimSpace(name)
 }
 
-// selectValues returns copies in which each query parameter, header and cookie has only its nth value, or its last.
-func (f *fields) selectValues(u *url.URL, h http.Header, nth int) (*url.URL, http.Header) {
+// selectValues returns copies in which each field has one value: that in picks, or else its nth or last.
+func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nth int) (*url.URL, http.Header) {
 	selected, header := *u, make(http.Header, len(h))
 	if f.unknown {
 		selected.RawQuery = selectPairs(u.RawQuery, "&", queryName, nth)
 	}
 	for _, name := range f.query {
-		selected.RawQuery = selectParam(selected.RawQuery, name, nth)
+		selected.RawQuery = selectParam(selected.RawQuery, name, picks[field{queryPrefix, name}])
+	}
+	if picks[field{prefix: uriKey}] > 1 {
+		selected.RawPath, selected.RawQuery = decodeUnreserved(selected.RawPath), decodeUnreserved(selected.RawQuery)
 	}
 	for name, values := range h {
-		if last := min(nth, len(values)); last > 0 {
+		if last := min(cmp.Or(picks[field{headerPrefix, name}], nth), len(values)); last > 0 {
 			header[name] = values[last-1 : last]
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -130,19 +131,23 @@ func (c claimSet) Opaque(name string) string {
 	return fmt.Sprint(claim)
 }
 
-// List returns the items of a list claim, or of a claim with scopes, for the operator in of conditions.
+// List returns the items of a list claim, the keys of an object, or scopes, for the operator in of conditions.
 func (c claimSet) List(name string) (items []string) {
 	claim := lookupClaim(c, name)
 	if text, ok := claim.(string); ok && (name == "scope" || name == "scp") {
 		return strings.Split(text, " ")
+	}
+	if object, ok := claim.(map[string]any); ok {
+		return slices.Collect(maps.Keys(object))
 	}
 	list, ok := claim.([]any)
 	if !ok {
 		list = []any{claim}
 	}
 	for _, item := range list {
-		text, _ := claimString(item)
-		items = append(items, text)
+		if text, ok := claimString(item); ok {
+			items = append(items, text)
+		}
 	}
 	return items
 }

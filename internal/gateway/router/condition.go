@@ -11,8 +11,8 @@ import (
 )
 
 type Evaluator interface {
-	// Holds evaluates the condition of a route, without changing the request. repeats is the greatest
-	// number of values of a query parameter, header or cookie that it reads, or 0 if none is repeated. An error that is
+	// Holds evaluates the condition of a route, without changing the request. repeats is the number
+	// of combinations of the parameters, headers and cookies that it reads, or 0 if none is repeated. An error that is
 	// no *httpmsg.StatusError means 500.
 	Holds(route *Route, r *http.Request, as Reading) (holds bool, repeats int, _ error)
 }
