@@ -17,6 +17,23 @@ type Writer struct {
 	Complete bool // whether the handler returned normally
 	// Responding is set with the final header, unless it is nil.
 	Responding *atomic.Bool
+
+	edit func(http.Header) // see EditLast
+}
+
+// EditLast has edit change the final header after all steps and hooks, if w belongs to the dgate handler.
+func EditLast(w http.ResponseWriter, edit func(http.Header)) {
+	switch w := w.(type) {
+	case *Writer:
+		earlier := w.edit
+		w.edit = func(header http.Header) {
+			if edit(header); earlier != nil {
+				earlier(header)
+			}
+		}
+	case interface{ Unwrap() http.ResponseWriter }:
+		EditLast(w.Unwrap(), edit)
+	}
 }
 
 // WriteHeader implements [http.ResponseWriter].
@@ -26,6 +43,9 @@ func (w *Writer) WriteHeader(status int) {
 			w.Responding.Store(true)
 		}
 		w.Headers.add(w.Header(), w.Request)
+		if w.edit != nil {
+			w.edit(w.Header())
+		}
 	}
 	w.ResponseWriter.WriteHeader(status)
 }

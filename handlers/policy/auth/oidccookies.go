@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/crypto/chacha20poly1305"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 )
@@ -195,22 +196,27 @@ func newRenewalWriter(w http.ResponseWriter, cookies []string) *renewalWriter {
 	rw := &renewalWriter{cookies: slices.Clone(cookies)}
 	rw.ResponseWriter, rw.Hook = w, rw
 	rw.BeforeHeader(0) // error responses do not pass this writer
+	request.EditLast(w, rw.protect)
 	return rw
 }
 
-// BeforeHeader restores the cookies if a later handler has replaced them. It also forbids caching, because a shared
+// BeforeHeader is the hook of the [httpwriter.Interceptor].
+func (w *renewalWriter) BeforeHeader(int) { w.protect(w.Header()) }
+
+// protect restores the cookies if another handler has replaced them. It also forbids caching, because a shared
 // cache may serve Set-Cookie to other clients (RFC 9111, 7.3).
-func (w *renewalWriter) BeforeHeader(int) {
-	header := w.Header()
+func (w *renewalWriter) protect(header http.Header) {
 	for _, cookie := range w.cookies {
 		if !slices.Contains(header["Set-Cookie"], cookie) {
 			header["Set-Cookie"] = append(slices.Clip(header["Set-Cookie"]), cookie)
 		}
 	}
 	for name := range header {
-		if strings.HasSuffix(name, "-Cache-Control") || name == "Surrogate-Control" {
+		if strings.HasSuffix(name, "-Cache-Control") || name == "Surrogate-Control" || name == "X-Accel-Expires" {
 			delete(header, name)
 		}
 	}
 	header.Set("Cache-Control", "no-store")
+	// A site's deferred header directive runs later still, but replaces only the canonical spelling.
+	header[strings.ToLower("Cache-Control")] = []string{"private"}
 }

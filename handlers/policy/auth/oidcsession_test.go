@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -43,7 +45,7 @@ func TestRenewedSessionIsSentAndNotCached(t *testing.T) {
 	s.header = http.Header{"Cache-Control": {"public"}, "Cdn-Cache-Control": {"max-age=60"}, "Set-Cookie": {"app=1"}}
 	b.want(html, b.back(s.URL), 303, s.URL)
 	s.change(b, func(s *session) { s.Renew = time.Time{} })
-	for _, want := range []string{"2 [no-store] []", "1 [public] [max-age=60]"} {
+	for _, want := range []string{"2 [no-store private] []", "1 [public] [max-age=60]"} {
 		res, err := b.Get(s.URL)
 		if err != nil {
 			t.Fatal(err)
@@ -54,6 +56,28 @@ func TestRenewedSessionIsSentAndNotCached(t *testing.T) {
 		}
 	}
 }
+
+func TestRenewalOutlastsEarlierHandlers(t *testing.T) {
+	deferred := func(w http.ResponseWriter, edit headerEdit) http.ResponseWriter {
+		return &httpwriter.Interceptor{ResponseWriter: w, Hook: edit}
+	}
+	client := httptest.NewRecorder()
+	site := deferred(client, func() { client.Header().Set("Cache-Control", "max-age=60") })
+	gateway := new(request.Writer)
+	gateway.ResponseWriter = site
+	step := deferred(gateway, func() {
+		clear(client.Header())
+		client.Header().Set("Cdn-Cache-Control", "max-age=60")
+	})
+	newRenewalWriter(step, []string{"s=1"}).WriteHeader(http.StatusOK)
+	if got, want := fmt.Sprint(client.Header()), "map[Cache-Control:[max-age=60] Set-Cookie:[s=1] cache-control:[private]]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+type headerEdit func()
+
+func (edit headerEdit) BeforeHeader(int) { edit() }
 
 func TestOIDCRenewal(t *testing.T) {
 	for _, lasting := range []bool{false, true} {
