@@ -32,6 +32,13 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 	g.on("/declared", use(fields{"module": "check", "guard": true}))
 	g.module("verdict", `export const requestModifier = async (ctx) => ({ no: false, yes: true, nil: null, code: 401, plain: { status: 401 } })[ctx.queryParam("v")]`)
 	g.on("/verdict", use(fields{"module": "verdict", "guard": true}))
+	g.module("hasty", `const fail = async () => { throw new Error("no") }, ask = () => fetch("`+harness.NewUpstream(t, "sessions", harness.HTTP).URL+`");
+		export const requestModifier = async (ctx) => {
+			const work = ctx.queryParam("fail") ? fail() : ask();
+			if (ctx.queryParam("wait")) await work;
+			if (ctx.queryParam("later")) ctx.waitUntil(work);
+		}`)
+	g.on("/hasty", use(fields{"module": "hasty", "guard": true}))
 	g.on("/handler", use(fields{"module": "handler"}, key))
 	g.on("/later", use(key, fields{"module": "handler"}))
 	g.on("/script", fields{"service": "", "modules": []string{"handler"}})
@@ -73,6 +80,10 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		500 GET /verdict?v=nil
 		500 GET /verdict?v=code
 		500 GET /verdict?v=plain
+		500 GET /hasty
+		500 GET /hasty?fail=1
+		200 GET /hasty?wait=1
+		200 GET /hasty?later=1
 		403 GET /handler
 		200 GET /later key
 		403 GET /script

@@ -129,7 +129,19 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 	if err == nil && f.pumped != nil {
 		err = f.pump(r)
 	}
+	if err == nil && f.acceptsEarly() {
+		err = r.Do(func() error {
+			f.vm.Must(errors.New("a guard ended with a pending operation or an unhandled rejection: await it, or pass it to ctx.waitUntil"))
+			return nil
+		})
+	}
 	return f.end(r, err)
+}
+
+// acceptsEarly reports whether a guard is about to accept a request without awaiting work that may be its check.
+func (f *frame) acceptsEarly() bool {
+	accepts := f.s.info.Guard && f.hook == RequestModifier && !f.s.wrote && f.s.status == 0
+	return accepts && (f.late == nil || len(f.late.promises) == 0) && js.Unawaited(f.vm)
 }
 
 // flush sends the hook's buffered output to the client. It is called only when the hook is about to wait: flushing

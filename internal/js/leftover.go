@@ -61,6 +61,9 @@ func Retire(vm *VM) { vm.retired = true }
 // during a later call.
 func Leftovers(vm *VM) int { return vm.leftovers }
 
+// Unawaited reports whether the running call has a pending operation or an unhandled rejection.
+func Unawaited(vm *VM) bool { return vm.loop.busy() || len(vm.rejected) > 0 }
+
 // Unread is a body that becomes unreadable when the running call ends, unless it is buffered first. A script may keep
 // such a body in a module variable for later calls.
 type Unread interface {
