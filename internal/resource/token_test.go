@@ -54,3 +54,10 @@ func TestToken(t *testing.T) {
 		})
 	}
 }
+
+// An empty claim would add a second error to that of the validation.
+func TestMissingValueClaimsNothing(t *testing.T) {
+	if claims := append(new(Token).Claims(), new(APIKey).Claims()...); len(claims) > 0 {
+		t.Errorf("got %v, want no claims", claims)
+	}
+}
