@@ -64,6 +64,7 @@ func TestIdentityHeaders(t *testing.T) {
 		"replaces the key":    {inPlace + "}", "k", `{"X-Api-Key":["ada"],"X-User":["eve"]}`},
 		"directive skipped":   {`{"caddy": "request_header X-User: {http.auth.user.id}"` + skipped, "", `{}`},
 		"directive's matcher": {`{"caddy": "request_header /other +X-User u-{http.auth.user.id}"}`, "", `{}`},
+		"directive, guest":    {`{"caddy": "request_header X-User {http.auth.user.id}"}`, "", `{"X-User":[""]}`},
 		"other directive":     {`{"caddy": "request_header X-User constant"` + skipped, "", `{"X-User":["eve"]}`},
 		"same, skipped":       {inPlace + skipped, "bob", `{"X-User":["eve"]}`},
 	} {

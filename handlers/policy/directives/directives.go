@@ -33,6 +33,8 @@ type Handler struct {
 	allowed Allowlist
 	handler *caddyhttp.Subroute
 	cancel  context.CancelFunc
+
+	readsUser bool
 }
 
 // Spec describes the policy caddy.
@@ -61,7 +63,7 @@ func (l *Handler) Provision(ctx caddy.Context) error {
 		cancel()
 		return err
 	}
-	l.cancel = cancel
+	l.cancel, l.readsUser = cancel, user.MatchString(l.text)
 	redact.Handler(l.handler)
 	return nil
 }
@@ -161,6 +163,9 @@ func atLine(text string, line int, err error) error {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if l.readsUser { // Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name
+		r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(func(key string) (any, bool) { return "", strings.HasPrefix(key, "http.auth.user.") })
+	}
 	body := r.Body
 	return l.handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		request.RestoreEscapes(r)
