@@ -119,6 +119,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if applies && unadmitted && next.admits && (ambiguity != nil || !st.admits(&l.chain, r)) {
 			next.admits = false
 		}
+		if applies {
+			l.describeUser(st, state, r)
+		}
 		switch {
 		case err != nil:
 			return err
@@ -164,6 +167,16 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		return extra.Admitted(w, r, l.last)
 	}
 	return l.last.ServeHTTP(w, r)
+}
+
+// describeUser runs before a step. It tells caches about users that no built-in policy has authenticated.
+func (c *compiled) describeUser(st *step, state *request.State, r *http.Request) {
+	if st.class.Admits && st.traits.Guard != policy.KnownGuard {
+		state.CustomGuard = true
+	}
+	if st.class.Caches {
+		state.AddIdentity(r.Header, c.identity)
+	}
 }
 
 // extendRetryAfter raises the Retry-After of a rate limit's rejection to when the limits from l on admit the request,

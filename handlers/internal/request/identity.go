@@ -3,6 +3,7 @@ package request
 import (
 	"encoding/json"
 	"hash/maphash"
+	"net/http"
 )
 
 var identitySeed = maphash.MakeSeed() //nolint:gochecknoglobals // it never changes
@@ -11,6 +12,21 @@ var identitySeed = maphash.MakeSeed() //nolint:gochecknoglobals // it never chan
 // it sets the claims or the consumer.
 func (s *State) Authenticated(verifier any) {
 	s.verified, s.Realm = combine(s.Identity(), maphash.Comparable(identitySeed, verifier))|1, nil
+}
+
+// AddIdentity makes the named headers a part of the identity, such as those that forward_auth has copied.
+func (s *State) AddIdentity(header http.Header, names []string) {
+	var sum uint64 // does not depend on the order of the names
+	for _, name := range names {
+		for _, value := range header[name] {
+			if value != "" {
+				sum += maphash.Comparable(identitySeed, [2]string{name, value})
+			}
+		}
+	}
+	if sum != 0 {
+		s.verified = combine(s.verified, sum) | 1
+	}
 }
 
 // Identity returns a keyed hash of all verified claims and consumers and of the handlers that verified them, or 0 for

@@ -51,7 +51,9 @@ func (q *fetch) newEntry(now time.Time) *entry {
 
 // mayStore reports whether a response is public or its key names its user. RFC 9111 would also share one with
 // must-revalidate, which applications send on personal pages.
-func (q *fetch) mayStore(e *entry) bool { return e.public || q.key.user == q.user }
+func (q *fetch) mayStore(e *entry) bool {
+	return e.public || q.key.user == q.user && (q.user != user{} || !q.state.CustomGuard)
+}
 
 // variesUnseen reports whether a response depends on a header that a later step has changed, so that the cache cannot
 // select it by the client's headers. Steps derive Accept-Encoding only from the client's value.

@@ -1,0 +1,38 @@
+package tests
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+func TestCacheAfterCustomGuards(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, withDirectives("forward_auth"))
+	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-User", r.Header.Get("X-Token"))
+		w.Header().Set("Cache-Control", "max-age=3600, "+r.URL.RawQuery)
+	}))
+	t.Cleanup(app.Close)
+	g.service("app", nil, app.URL)
+	g.module("login", `export const requestModifier = () => {}`)
+	cache := with("cache", fields{})
+	g.on("/forward", fields{"service": "app", "use": []any{with("caddy", "forward_auth "+app.URL+" {\nuri /\ncopy_headers X-User\n}"), cache}})
+	g.on("/module", fields{"service": "app", "use": []any{fields{"module": "login", "guard": true}, cache}})
+	for path, want := range map[string]string{
+		"/forward":       "[ada false bob false ada true]",
+		"/module":        "[ada false bob false ada false]",
+		"/module?public": "[ada false ada true ada true]",
+	} {
+		var got []any
+		for _, user := range []string{"ada", "bob", "ada"} {
+			header := g.send("GET " + path + " X-Token=" + user).Header
+			got = append(got, header.Get("X-User"), strings.Contains(header.Get("Cache-Status"), "hit"))
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("%s: got the users and hits %v, want %s", path, got, want)
+		}
+	}
+}
