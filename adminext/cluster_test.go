@@ -26,6 +26,10 @@ func three(a *admintest.App) {
 }
 
 func TestClusterOperations(t *testing.T) {
+	cutOff := func(a *admintest.App) {
+		three(a)
+		a.Others.List[0].Problem = "it does not follow the leader"
+	}
 	tests := map[string]struct {
 		method, path, body string
 		change             func(*admintest.App)
@@ -45,6 +49,7 @@ func TestClusterOperations(t *testing.T) {
 		"what would leave no majority":    {"POST", "cluster/remove", `{"id":"n2"}`, refusing(resource.Conflict, "no majority"), 409, "remove n2 force=false", "no majority"},
 		"no leader":                       {"POST", "cluster/remove", `{"id":"n2"}`, refusing(resource.NoLeader, "no leader"), 503, "remove n2 force=false", "no leader"},
 		"transfer to anybody":             {"POST", "cluster/transfer", "", three, 200, `transfer to ""`, `"faultTolerance":1`},
+		"status while cut off":            {"GET", "cluster/status", "", cutOff, 200, "", `"faultTolerance":0`},
 		"transfer to a name":              {"POST", "cluster/transfer", `{"id":"name-n2"}`, three, 200, `transfer to "n2"`, ""},
 		"recover without meaning it":      {"POST", "cluster/recover", "", nil, 400, "", "permanently excludes"},
 		"recover":                         {"POST", "cluster/recover", `{"yes":true,"lastIndex":7}`, nil, 200, "recover 7", ""},

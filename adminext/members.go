@@ -23,7 +23,8 @@ func tolerance(members []Member) int {
 			continue
 		}
 		voters++
-		if m.Reachable && (m.Storage == "" || m.Storage == storageOK) {
+		cutOff := m.Self && m.Problem == "it does not follow the leader" // a node always reaches itself
+		if m.Reachable && !cutOff && (m.Storage == "" || m.Storage == storageOK) {
 			healthy++
 		}
 	}

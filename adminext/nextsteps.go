@@ -22,7 +22,7 @@ func nextSteps(s Status) []string {
 	add := func(format string, args ...any) { todo = append(todo, fmt.Sprintf(format, args...)) }
 	switch {
 	case s.Superseded:
-		add("this node stopped participating because another node started with a copy of its data directory: stop Caddy here and restart it with an empty data_dir")
+		add("this node stopped participating because another node started with a copy of its data directory, or that directory is an outdated copy: stop Caddy here and restart it with an empty data_dir")
 	case s.Removed:
 		add("this node was removed from the cluster and serves its last known state: stop it; to rejoin, start it with an empty data_dir and with join")
 	case s.Joining != "":

@@ -49,8 +49,8 @@ func (a *App) Ready(ctx context.Context) error {
 	return nil
 }
 
-// ReadyForTraffic implements [adminext.TrafficReporter]. A node is not ready if it was removed from the cluster, or
-// superseded by a process with a copy of its data directory, because it no longer receives changes.
+// ReadyForTraffic implements [adminext.TrafficReporter]. A node is not ready if it no longer receives changes that
+// other nodes have, because it would keep accepting revoked credentials.
 func (a *App) ReadyForTraffic(ctx context.Context) error {
 	if !a.stores && !a.node.Open() {
 		return nil // the configuration has only scripts, which open the store on demand
@@ -59,7 +59,11 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 		return err
 	}
 	// A node with a wrong cluster secret cannot compare its self-check, because its peers reject it.
-	if s := a.node.Store.Status(); s.Removed || s.Superseded || s.Apart != "" && !s.Edge && a.node.Keys.Locked() != "" {
+	s := a.node.Store.Status()
+	if s.Removed || s.Superseded || !s.Edge && (s.Elsewhere != "" || s.Apart != "" && a.node.Keys.Locked() != "") {
+		return a.Ready(ctx)
+	}
+	if stalled := s.Leader == "" || s.StorageFailed != "" || s.Halted != ""; stalled && a.node.Outdated() {
 		return a.Ready(ctx)
 	}
 	if err := a.node.CheckCompiled(ctx); err != nil {

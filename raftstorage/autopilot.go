@@ -126,6 +126,7 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 	for i, server := range asked {
 		a.contacts.answer(string(server.ID), infos[i], errs[i])
 		problems[string(server.ID)] = errs[i]
+		a.notifyStray(ctx, infos[i])
 	}
 	a.logReachability(servers, problems)
 	now := time.Now()

@@ -25,6 +25,8 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 		return nil, resource.Errorf(resource.Unauthorized, "server %s sent a request on behalf of server %s", from.ServerID, in.ID)
 	case cluster == "" || in.Cluster != cluster:
 		return nil, resource.Errorf(resource.Conflict, "this is cluster %s, but server %s wants to join cluster %s", cluster, in.ID, in.Cluster)
+	case a.strayReason() != "":
+		return nil, resource.Errorf(resource.Conflict, "server %s has started a second cluster: see its status", a.id())
 	case in.Level < a.usedLevel():
 		return nil, resource.Errorf(resource.Conflict, "server %s supports feature level %d and cluster %s uses level %d: upgrade it", in.ID, in.Level, cluster, a.usedLevel())
 	}

@@ -1,9 +1,11 @@
 package raftstorage
 
 import (
+	"context"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
@@ -89,4 +91,37 @@ func TestNoRecoveryBesideWorkingCluster(t *testing.T) {
 	c.isolate(2, false)
 	c.reopen(func(_ int, cl *Cluster) { cl.Secret = peer.NewSecret() }, 2)
 	rejects("cluster secret")
+}
+
+func TestStuckRemovalReturns(t *testing.T) {
+	t.Parallel()
+	c := alone(t)
+	a := mustStore(t, c.nodes[0]).membership.autopilot
+	a.changing.Lock() // as if an earlier change could not commit
+	defer a.changing.Unlock()
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := c.nodes[0].Remove(ctx, "other", false); resource.CodeOf(err) != resource.OutcomeUnknown {
+		t.Errorf("got %v, want an unknown outcome", err)
+	}
+}
+
+func TestFirstNodeLosesItsData(t *testing.T) {
+	t.Parallel()
+	c := alone(t)
+	c.grow(3, 3)
+	c.same()
+	stop(t, c.nodes[0])
+	c.cfgs[0].Dir = t.TempDir()
+	c.leads(1, 2)
+	c.open(0)
+	c.eventually("report the second cluster", func() bool {
+		s := c.nodes[0].Status()
+		return s.Elsewhere != "" && strings.Contains(s.Joining, "has started a new cluster")
+	})
+	c.reopen(func(_ int, cl *Cluster) { cl.Join = []string{c.address(1)} }, 0)
+	c.eventually("rejoin", func() bool {
+		s := c.nodes[0].Status()
+		return s.ClusterID == c.nodes[1].Status().ClusterID && s.Joining == "" && s.Elsewhere == ""
+	})
 }

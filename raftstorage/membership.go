@@ -97,6 +97,9 @@ type membership struct {
 	replaced  string // why this process must stop using its server ID, or ""
 	doubted   bool   // a peer has sent echo.ReplacedBy once; a second such response sets replaced
 	told      string // why the leader cannot reach or does not promote this server, or ""
+
+	strayFrom string    // address of the last caller of serveStray
+	strayAt   time.Time // when it called
 }
 
 func (s *store) newMembership() *membership {
@@ -117,6 +120,7 @@ func (ms *membership) methods() map[string]method {
 	all := map[string]method{
 		"hello":     ms.serveHello,
 		methodPulse: ms.recordSource(ms.servePulse),
+		methodStray: withJSON(ms.serveStray),
 		"join":      ms.recordSource(withJSON(ms.autopilot.serveJoin)),
 		"reach":     withJSON(ms.serveReach),
 		"remove":    withJSON(ms.autopilot.serveRemove),
@@ -132,7 +136,7 @@ func (ms *membership) methods() map[string]method {
 // allowsOtherClusters reports whether servers of other clusters may call the named RPC. They need these RPCs to find
 // out that this server is in a different cluster.
 func allowsOtherClusters(name string) bool {
-	return name == "hello" || name == methodPulse || name == "join"
+	return name == "hello" || name == methodPulse || name == "join" || name == methodStray
 }
 
 // raftNow returns the current raft instance, which may be stopped, or nil before the first start.

@@ -47,7 +47,8 @@ func (ms *membership) mayDrop(g nodeInfo) error {
 		return resource.Errorf(resource.Conflict, "this node is a member of cluster %s and cannot join cluster %s of server %s: let it leave first, and delete its data directory",
 			own, g.Cluster, g.ID)
 	case !ms.untouched():
-		return resource.Errorf(resource.Conflict, "this node has data of its own (cluster %s) and cannot join cluster %s of server %s. To migrate its resources, "+
+		return resource.Errorf(resource.Conflict, "this node has data of its own (cluster %s) and cannot join cluster %s of server %s. "+
+			"If you have recovered this node, keep its data, and empty the data directory of that server. Otherwise, to migrate its resources, "+
 			"run dgate-cli export --documents --secrets=false > dgate.yaml here, stop the node, delete its data directory, "+
 			"start it again, run dgate-cli apply -f dgate.yaml, and enter its secrets again",
 			own, g.Cluster, g.ID)

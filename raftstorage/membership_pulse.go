@@ -118,6 +118,7 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	}
 	ms.noteCluster(a.nodeInfo)
 	if a.Cluster != ms.db.ClusterID() {
+		ms.notifyStray(ctx, a.nodeInfo)
 		ms.handleOtherCluster(a.nodeInfo)
 		return
 	}

@@ -117,7 +117,7 @@ func (ms *membership) isolationReason() string {
 	case c == nil && len(servers) > 1:
 		return fmt.Sprintf("this node is one of the %d members of a cluster, but its configuration has no cluster block: put it back, or make this node standalone with dgate-cli cluster recover --yes", len(servers))
 	}
-	return ""
+	return ms.strayReason()
 }
 
 // waiting explains why this node takes no part in a cluster, including any problem that the leader reports for it. It

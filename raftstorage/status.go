@@ -1,6 +1,7 @@
 package raftstorage
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -54,7 +55,8 @@ type Status struct {
 	// Superseded is true if another process has taken over this server ID, using a copy of the data directory.
 	Superseded bool
 	// Elsewhere describes the members that [Node.Recover] has moved to a new cluster without this node. It is "" if
-	// there are none, or if this node has a leader.
+	// there are none, or if this node has a leader. It is also set if this node has lost its data and started a new
+	// cluster beside its former peers.
 	Elsewhere string
 	// Apart explains why this node has no leader although peers are running: either this node and its peers reject each
 	// other's credentials, or the leader cannot connect to this node. Otherwise it is "".
@@ -88,7 +90,7 @@ func (n *Node) Status() Status {
 		SnapshotIndex: s.upkeep.snapshotIndex.Load(),
 		Rebuilt:       s.rebuilt,
 		Joining:       s.membership.waiting(),
-		Elsewhere:     s.membership.recovered(),
+		Elsewhere:     cmp.Or(s.membership.recovered(), s.membership.strayReason()),
 		Apart:         s.membership.disconnectedReason(),
 	}
 	if s.cluster.Load() != nil {

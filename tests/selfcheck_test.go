@@ -201,3 +201,31 @@ func TestKeysChangeNodeByNode(t *testing.T) {
 	second.awaitBody("readyz/traffic", http.StatusServiceUnavailable, "secret")
 	first.expectStatus(first.Site+"/dgate/readyz/traffic", http.StatusOK)
 }
+
+// A node that no longer gets changes would accept revoked keys, so it leaves the load balancer.
+func TestProbesOfAbandonedNodes(t *testing.T) {
+	t.Parallel()
+	first := startGateway(t, probedCaddyfile("", probedCluster("")))
+	first.put("secret", "s", fields{"data": "a value"})
+	join := func() *gateway {
+		g := startGateway(t, probedCaddyfile("", probedCluster("join "+first.Raft)))
+		g.awaitStatus(g.Site+"/dgate/readyz/startup", http.StatusOK)
+		return g
+	}
+	left := join()
+	left.cli("cluster", "leave")
+	left.awaitBody("readyz/startup", http.StatusServiceUnavailable, "removed")
+
+	lost := join()
+	if err := errors.Join(left.Kill(), lost.Kill()); err != nil {
+		t.Fatal(err)
+	}
+	first.awaitBody("readyz", http.StatusServiceUnavailable, "no leader")
+	first.expectStatus(first.Site+"/dgate/readyz/traffic", http.StatusOK)
+	first.cli("cluster", "recover", "--yes")
+	if err := lost.Start(); err != nil {
+		t.Fatal(err)
+	}
+	lost.awaitBody("readyz/traffic", http.StatusServiceUnavailable, "recovered")
+	first.expectStatus(first.Site+"/dgate/readyz/traffic", http.StatusOK)
+}

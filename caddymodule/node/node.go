@@ -273,7 +273,7 @@ func (n *Node) unlocked(renewed int, err error) {
 	case err != nil:
 		logger.Error("failed to decrypt secrets, or to re-encrypt their data keys with the first encryption_key", zap.Error(err))
 	case renewed > 0:
-		logger.Info("secrets are encrypted with the first encryption_key now; older ones are not needed any more")
+		logger.Info("secrets are encrypted with the first encryption_key now; older ones are not needed any more, except to restore earlier backups")
 	}
 }
 

@@ -195,7 +195,32 @@ func (n *Node) Compare() Comparison {
 	if len(faults) == 0 || len(n.Store.Others()) == 0 {
 		return Comparison{Faults: faults}
 	}
-	return compare(faults, since, n.pool(), p.peers.get(func() map[string]PeerCheck { return n.PeerChecks(context.Background()) }))
+	return compare(faults, since, n.pool(), n.recentPeerChecks())
+}
+
+func (n *Node) recentPeerChecks() map[string]PeerCheck {
+	return n.probes.peers.get(func() map[string]PeerCheck { return n.PeerChecks(context.Background()) })
+}
+
+// Outdated reports whether at least half of the serving nodes in this node's pool have a leader, newer data and no more
+// faults. Call it only while this node cannot apply changes, because healthy nodes also lag briefly.
+func (n *Node) Outdated() bool {
+	peers := n.recentPeerChecks()
+	return outdated(PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().Applied(), Pool: n.pool()}, peers)
+}
+
+func outdated(self PeerCheck, peers map[string]PeerCheck) bool {
+	serving, newer := 1, 0
+	for _, peer := range peers {
+		if !peer.Serving || peer.Pool != self.Pool {
+			continue
+		}
+		serving++
+		if peer.Applied > self.Applied && peer.Faults <= self.Faults && !slices.Contains(peer.Failed, adminapi.CheckLeader) {
+			newer++
+		}
+	}
+	return 2*newer >= serving
 }
 
 // Rejoined returns nil if this node has rejoined its cluster, as defined by [raftstorage.Node.Rejoined]. The result

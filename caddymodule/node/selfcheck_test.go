@@ -39,3 +39,24 @@ func TestFaultsLeaveEnoughNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestOutdatedNeedsReplacement(t *testing.T) {
+	self, newer := PeerCheck{Serving: true, Applied: 7}, PeerCheck{Serving: true, Applied: 8}
+	for name, tt := range map[string]struct {
+		peers map[string]PeerCheck
+		want  bool
+	}{
+		"half are newer":      {map[string]PeerCheck{"a": newer}, true},
+		"a minority is newer": {map[string]PeerCheck{"a": newer, "b": self}, false},
+		"no peer":             {nil, false},
+		"nothing has changed": {map[string]PeerCheck{"a": self}, false},
+		"exiting":             {map[string]PeerCheck{"a": {Applied: 8}}, false},
+		"another pool":        {map[string]PeerCheck{"a": {Serving: true, Applied: 8, Pool: "edges"}}, false},
+		"more faults":         {map[string]PeerCheck{"a": {Serving: true, Applied: 8, Faults: 1}}, false},
+		"no quorum":           {map[string]PeerCheck{"a": {Serving: true, Applied: 8, Failed: []string{adminapi.CheckLeader}}}, false},
+	} {
+		if got := outdated(self, tt.peers); got != tt.want {
+			t.Errorf("%s: got %t, want %t", name, got, tt.want)
+		}
+	}
+}

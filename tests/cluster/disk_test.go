@@ -108,6 +108,12 @@ func TestDiskFull(t *testing.T) {
 		}
 		t.Logf("disk of the leader full: %t; noticed: %t; longest pause of writes %v", lead, failed, gap.Round(time.Millisecond))
 		w.more(20)
+		c.must(await(60*time.Second, func() error {
+			if _, err := n.want(http.MethodGet, "/readyz/traffic", ""); err == nil {
+				return errors.New("the node misses changes, but passes the traffic probe")
+			}
+			return nil
+		}))
 		c.must(os.Remove(file))
 		c.must(await(60*time.Second, n.ready))
 		c.complete(3)

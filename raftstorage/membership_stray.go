@@ -1,0 +1,56 @@
+package raftstorage
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
+)
+
+// A member without a join list starts a new, empty cluster if it loses its data. Only its former peers can detect such
+// a stray node, so they notify it, and it fails its probes.
+
+const methodStray = "stray"
+
+// strayValidity is how long a notice lasts. Peers repeat it every few seconds until they remove the lost member.
+const strayValidity = 15 * time.Second
+
+// notifyStray notifies g if it is an unknown server that runs its own cluster at the address of a member. Only voters
+// do so: if they are all lost, a new cluster is intended.
+func (ms *membership) notifyStray(ctx context.Context, g nodeInfo) {
+	if g.Servers != 1 || ms.checkCluster(g) == nil || ms.isRemoved() {
+		return
+	}
+	servers := ms.servers()
+	_, known := findServer(servers, g.ID)
+	_, votes := findServer(votersOf(servers), string(ms.id()))
+	if known || !votes || !slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.whereIs(s) == g.Address }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.ask)
+	defer cancel()
+	_ = ms.call(ctx, g.Address, methodStray, ms.nodeInfo(), nil) // earlier releases lack the method
+}
+
+func (ms *membership) serveStray(_ context.Context, _ peer.Identity, in nodeInfo) (any, error) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	ms.strayFrom, ms.strayAt = in.Address, time.Now()
+	return struct{}{}, nil
+}
+
+// strayReason explains how this node can return to the cluster that has notified it, or returns "".
+func (ms *membership) strayReason() string {
+	ms.mu.Lock()
+	from, at := ms.strayFrom, ms.strayAt
+	ms.mu.Unlock()
+	if time.Since(at) > strayValidity || len(ms.servers()) != 1 {
+		return ""
+	}
+	return fmt.Sprintf("this node has started a new cluster at the address of a member of an existing one: to rejoin that, "+
+		"restart this node with join %s and an empty data_dir; otherwise remove the member there, or stop its nodes", from)
+}
