@@ -167,6 +167,8 @@ func TestRehearsalImpact(t *testing.T) {
 		"Retry-After":               {"route", "", "use: [caddy: header Retry-After 5]", "", seenByClient + differs + "response header Retry-After"},
 		"read_timeout":              {"service", "", "proxy: {transport: {protocol: http, read_timeout: 1us}}", "", seenByClient},
 		"a limit on headers":        {"service", "", "proxy: {transport: {protocol: http, max_response_header_size: 10}}", "", seenByClient},
+		"an active health check":    {"service", "", "proxy: {health_checks: {active: {uri: /typo}}}", "", seenByClient},
+		"sticky sessions":           {"service", "", "proxy: {load_balancing: {selection_policy: {policy: cookie}}}", "", seenByClient},
 		"too short a timeout":       {"service", "", "requestTimeout: 1us", "", seenByClient + ": 200 → 504"},
 		"a lost origin, with a 404": {"namespace", cors("'https://a.test'"), cors("'https://b.test'"), "GET /no" + browser, seenByClient},
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -87,10 +88,15 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	data, err := resource.Encode(&own)
 	sending, delivery = map[string]string{"service": string(data)}, map[string]string{}
 	err = cmp.Or(err, splitFields(sending, "service", sending), splitFields(sending, "service proxy", delivery), splitFields(delivery, "service proxy headers", delivery))
-	transport := maps.Clone(delivery)
-	err = cmp.Or(err, splitFields(transport, "service proxy transport", transport))
-	for _, name := range [...]string{"read_timeout", "write_timeout", "max_response_header_size"} { // they can fail a good response
-		delivery["service proxy transport "+name] = transport["service proxy transport "+name]
+	nested := maps.Clone(delivery)
+	for _, name := range [...]string{"transport", "health_checks", "load_balancing"} {
+		err = cmp.Or(err, splitFields(nested, "service proxy "+name, nested))
+	}
+	for _, name := range [...]string{"transport read_timeout", "transport write_timeout", "transport max_response_header_size", "health_checks active"} {
+		delivery["service proxy "+name] = nested["service proxy "+name] // they can fail requests to a working upstream
+	}
+	if policy := nested["service proxy load_balancing selection_policy"]; strings.Contains(policy, `"cookie"`) {
+		delivery["the cookie for sticky sessions"] = policy
 	}
 	for _, name := range [...]string{"load_balancing", "health_checks", "transport", "headers request", "stream_close_delay"} {
 		if name = "service proxy " + name; delivery[name] != "" {
