@@ -57,6 +57,10 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 	if err := CheckStrict(ctx, unwritable); err != nil {
 		return Results{}, err
 	}
+	cached, err := a.cacheWarnings(c)
+	if err != nil {
+		return Results{}, err
+	}
 	c.Strict = ctx.Value(strictKey{}) != nil
 	ops, action, err := a.place(c, others)
 	if err != nil {
@@ -71,7 +75,7 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 	}
 	a.agreed, a.kept = true, true // try again if another candidate has changed meanwhile
 	index, err := a.writer.commit(withEvent(ctx, a.db, c, action, shareOf(c)), ops...)
-	return Results{Index: index, Warnings: append(warnings, unwritable...)}, err
+	return Results{Index: index, Warnings: slices.Concat(warnings, unwritable, cached)}, err
 }
 
 // inOwnFiles reports whether this node's resource files have one of the changes of a candidate.

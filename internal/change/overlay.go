@@ -21,13 +21,19 @@ type Overlay struct {
 	documents map[resource.Key][]resource.Key // by collection
 	kinds     map[resource.Key]bool           // kinds and namespaces, without names
 	data      bool                            // see [View.ChangesData]
-	readers   sync.Map                        // the keys of the modules that have read a changed resource
+	readers   sync.Map                        // a set of [moduleReader]
 	ended     atomic.Bool
 }
 
 type overlaid struct {
 	state.Op
 	position int // in the Changes of the record
+}
+
+// moduleReader is a module that has read a changed resource: for any request, or for one of the canary.
+type moduleReader struct {
+	namespace, module string
+	inCanary          bool
 }
 
 type keyHash struct{ namespace, hash string }
@@ -153,19 +159,20 @@ func (v *View) Enter(namespace, module string) (leave func()) {
 	if v == nil {
 		return func() {}
 	}
-	key, before := resource.Key{Kind: "module", Namespace: namespace, Name: module}, v.reads.Load()
+	key, before := moduleReader{namespace, module, v.mode == InCanary}, v.reads.Load()
 	if _, ok := v.overlay.readers.Load(key); ok {
 		v.ranReader.Store(true)
 	}
 	return func() {
 		if v.reads.Load() != before {
 			v.overlay.readers.Store(key, true)
+			v.overlay.readers.Store(moduleReader{namespace, module, false}, true)
 		}
 	}
 }
 
 // RanReader reports whether the request has run a module that read a changed resource for an earlier request. The
-// module may have kept the value in a variable.
+// module may have kept the value in a variable. For the canary, only its own reads count: those of the baseline test nothing.
 func (v *View) RanReader() bool { return v.ranReader.Load() }
 
 // Used returns the positions of those changes in the candidate's record.

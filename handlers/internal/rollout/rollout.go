@@ -3,6 +3,7 @@
 package rollout
 
 import (
+	"context"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -71,6 +72,9 @@ func Begin(env Env, cand *gateway.Candidate, namespace string, r *http.Request, 
 	case !env.Queue.full():
 		req.recording = newRecording(r, state, cand.Applied())
 		ctx = req.recording.start.With(ctx)
+	}
+	if cand.Record.Mode == candidate.Canary {
+		ctx = context.WithValue(ctx, candidate.OpenKey{}, &req.open)
 	}
 	req.view = cand.Overlay.View(mode)
 	*r = *r.WithContext(req.view.With(ctx)) // in place: the replacer has the pointer
@@ -148,6 +152,8 @@ func (req *Request) End(sent, status int, state *request.State) {
 	switch {
 	case !req.affected():
 		tally.Untouched()
+	case req.open.Mixed():
+		tally.Touched()
 	case req.candidate.Record.Mode == candidate.Canary:
 		tally.Touched()
 		req.open.Route.Indirect = !req.usesChange()

@@ -18,11 +18,13 @@ type Open struct {
 	Responding atomic.Bool
 
 	began time.Time
+	mark  *Mark // of the candidate
+	mixed atomic.Bool
 }
 
 // Open registers a request, unless the tally is finished.
 func (t *Tally) Open(request *Open) {
-	request.began = time.Now()
+	request.began, request.mark = time.Now(), t.mark
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
 	if !t.finished {
@@ -75,7 +77,7 @@ func (t *Tally) unanswered() map[Route]Groups {
 	defer t.openMu.Unlock()
 	waiting := map[Route]Groups{}
 	for request := range t.open {
-		if request.Responding.Load() || !request.Affected() {
+		if request.Responding.Load() || !request.Affected() || request.Mixed() {
 			continue
 		}
 		groups := waiting[request.Route]

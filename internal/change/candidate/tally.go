@@ -75,6 +75,7 @@ type Tally struct {
 	routes                                routeTallies
 	stopped                               atomic.Pointer[string]
 	restarted                             atomic.Bool
+	mark                                  *Mark // separate, because cached values outlive the tally
 
 	openMu   sync.Mutex // taken before mu
 	open     map[*Open]bool
@@ -92,7 +93,7 @@ type Tally struct {
 
 // NewTally makes one.
 func NewTally() *Tally {
-	return &Tally{undecided: map[string]uint64{}, findings: map[Difference]*Finding{}, open: map[*Open]bool{}, exercised: map[int]bool{}}
+	return &Tally{mark: new(Mark), undecided: map[string]uint64{}, findings: map[Difference]*Finding{}, open: map[*Open]bool{}, exercised: map[int]bool{}}
 }
 
 // Untouched counts a request that both tables serve with the same.
@@ -105,7 +106,10 @@ func (t *Tally) Touched() { t.requests.Add(1); t.touched.Add(1) }
 func (t *Tally) Skipped() { t.skipped.Add(1) }
 
 // Stop makes this node serve all clients without the canary. It reports whether it is the first call.
-func (t *Tally) Stop(reason string) bool { return t.stopped.CompareAndSwap(nil, &reason) }
+func (t *Tally) Stop(reason string) bool {
+	t.Discard()
+	return t.stopped.CompareAndSwap(nil, &reason)
+}
 
 // Stopped reports whether [Tally.Stop] was called.
 func (t *Tally) Stopped() bool { return t.stopped.Load() != nil }

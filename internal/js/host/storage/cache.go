@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 )
 
@@ -33,7 +34,13 @@ type key struct{ namespace, id string }
 // entry is a cached value. The value is immutable.
 type entry struct {
 	value   []byte
-	expires time.Time // the zero time means that the entry never expires
+	expires time.Time       // the zero time means that the entry never expires
+	canary  *candidate.Mark // set if a canary wrote the entry
+}
+
+// valid reports whether the entry has neither expired nor been discarded with its canary.
+func (e entry) valid() bool {
+	return !e.canary.Discarded() && (e.expires.IsZero() || clock.Now().Before(e.expires))
 }
 
 func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.value) + overhead }
@@ -49,28 +56,33 @@ func New() *Cache {
 func (c *Cache) peek(k key) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e, ok := c.entries.Peek(k); ok && (e.expires.IsZero() || clock.Now().Before(e.expires)) {
+	if e, ok := c.entries.Peek(k); ok && e.valid() {
 		return e.value
 	}
 	return nil
 }
 
 // get returns the value for k, or nil if it is missing or expired. The caller must not modify the value.
-func (c *Cache) get(k key) []byte {
+func (c *Cache) get(k key) []byte { return c.lookup(k).value }
+
+func (c *Cache) lookup(k key) entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, ok := c.entries.Get(k)
-	if ok && !e.expires.IsZero() && !clock.Now().Before(e.expires) {
+	if ok && !e.valid() {
 		c.entries.Remove(k)
-		return nil
+		return entry{}
 	}
-	return e.value
+	return e
 }
 
 // set stores value under k, and evicts the least recently used entries if the cache is too large. A zero expires means
 // that the value does not expire.
 func (c *Cache) set(k key, value []byte, expires time.Time) {
-	e := entry{value, expires}
+	c.add(k, entry{value: value, expires: expires})
+}
+
+func (c *Cache) add(k key, e entry) {
 	k.id = strings.Clone(k.id) // a substring would keep its whole source, such as a body, in memory
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,5 +99,5 @@ func (c *Cache) remove(k key) bool {
 	defer c.mu.Unlock()
 	e, ok := c.entries.Peek(k)
 	c.entries.Remove(k)
-	return ok && (e.expires.IsZero() || clock.Now().Before(e.expires))
+	return ok && e.valid()
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
@@ -27,6 +28,9 @@ func (c *Cache) storeFor(vm *js.VM, k key) store {
 	if c.live == nil {
 		if start, ok := vm.ContextValue(rehearsal.StartKey{}).(*rehearsal.Start); ok {
 			start.Saw(k, c.peek(k))
+		}
+		if request, ok := vm.ContextValue(candidate.OpenKey{}).(*candidate.Open); ok {
+			return duringCanary{c, request}
 		}
 		return c
 	}
