@@ -82,6 +82,49 @@ func TestApplyOfRevertedCanary(t *testing.T) {
 	}
 }
 
+func TestCanaryWarnsAboutCache(t *testing.T) {
+	sh := newShell(t, map[string]string{
+		"m.ts":          `import { setCache } from "dgate/storage"; export const requestModifier = () => setCache("a", 1)`,
+		"stored.yaml":   "modules: [{name: m, payloadFile: m.ts}]",
+		"module.yaml":   "modules: [{name: m, payloadFile: m.ts, tags: [a]}]",
+		"service.yaml":  "services: [{name: s, urls: [http://a]}]",
+		"consumer.yaml": "consumers: [{name: c}]",
+	})
+	sh.run(t, "apply -f FILES/stored.yaml")
+	for name, want := range map[string]int{"module": 1, "service": 1, "consumer": 0} {
+		got := sh.run(t, "apply --canary 5% -f FILES/"+name+".yaml")
+		if got.Code != 0 || strings.Count(got.Stderr, "module default/m uses dgate/storage") != want {
+			t.Errorf("%s: %+v, want %d warnings", name, got, want)
+		}
+		sh.run(t, "candidate abort")
+	}
+}
+
+// Just after an abort, healthy nodes have not sent their final counts yet.
+func TestWaitForFinalCounts(t *testing.T) {
+	app := admintest.New(t)
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/dgate/candidate" {
+			app.Handler().ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("X-DGate-Index", "1")
+		report := candidate.Report{ID: "1", Mode: candidate.Canary, State: candidate.Aborted}
+		if r.Method == http.MethodPut {
+			report.Missing = []string{"n2"}
+		}
+		_ = json.NewEncoder(w).Encode(map[string]any{"data": report})
+	}))
+	defer srv.Close()
+	var out bytes.Buffer
+	program := cli.Program{Getenv: func(string) string { return "" }}
+	args := []string{"apply", "-f", "-", "--canary", "5%", "--wait", "--admin", srv.URL + "/dgate"}
+	code := program.Run(t.Context(), args, strings.NewReader("services: [{name: s, urls: [http://a]}]"), &out, &out)
+	if code != 2 || !strings.HasSuffix(out.String(), "canary aborted\n") {
+		t.Errorf("exit code %d\n%s", code, &out)
+	}
+}
+
 // TestRehearse: what a rehearsal has found is printed at its end, and an interrupt ends it on the server, too.
 func TestRehearse(t *testing.T) {
 	ended := time.Now()

@@ -217,9 +217,13 @@ func (w *waiter) canary() error {
 	ctx, stop := signal.NotifyContext(w.cmd.Context(), os.Interrupt)
 	defer stop()
 	share, waiting, rejected, limit := w.report.Share, false, w.report.Rejected, w.report.Max4xx
+	var ended time.Time
 	err := w.until(ctx, func(r *candidate.Report) bool {
 		if r.State != candidate.Running {
-			return !r.Pending
+			if ended.IsZero() {
+				ended = time.Now()
+			}
+			return !r.Pending && (len(r.Missing) == 0 || time.Since(ended) > finalGrace)
 		}
 		if r.Share != share {
 			w.showProgress("")
@@ -231,10 +235,11 @@ func (w *waiter) canary() error {
 		share, waiting, rejected = r.Share, r.Waiting != "", r.Rejected
 		return false
 	})
-	if ctx.Err() != nil {
+	switch {
+	case w.report.State != candidate.Running && !w.report.Pending: // at most the final counts are missing
+	case ctx.Err() != nil:
 		return fmt.Errorf("stopped waiting; the canary keeps running until %s candidate promote or abort, or the end of its steps", w.program.Name)
-	}
-	if err != nil {
+	case err != nil:
 		return err
 	}
 	if w.report.State == candidate.Promoted { // the history has no counts
