@@ -92,11 +92,11 @@ func within(dir string) ([]file, error) {
 var namesKind = regexp.MustCompile(`(?m)(^|[{,\s])["']?(` + strings.Join(plurals(), "|") + `)["']?\s*:`)
 
 // isOther tells whether a file is of another program, such as a tsconfig.json: it has keys, and none
-// of them is a kind of resource, nor like one with a list of mappings.
+// of them is a kind of resource, nor like one with a list of mappings. So is a file that declares another format.
 func isOther(trees []*yaml.Node) bool {
 	keys := false
 	for _, tree := range trees {
-		if tree.Kind != yaml.MappingNode {
+		if tree.Kind != yaml.MappingNode || declaresFormat(tree) {
 			keys = keys || !isNull(tree)
 			continue
 		}
@@ -113,6 +113,16 @@ func isOther(trees []*yaml.Node) bool {
 		}
 	}
 	return keys
+}
+
+// declaresFormat reports whether a mapping is an OpenAPI document or a Kong file, whose keys resemble kinds.
+func declaresFormat(tree *yaml.Node) bool {
+	for pair := range slices.Chunk(tree.Content, 2) {
+		if key := pair[0].Value; key == "openapi" || key == "swagger" || key == "_format_version" {
+			return true
+		}
+	}
+	return false
 }
 
 func isNull(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && node.Tag == "!!null" }

@@ -12,6 +12,14 @@ services: {web: {image: shop}}
 services: {web: {ports: !reset []}}
 -- wrangler.json --
 {"name": "shop", "routes": ["example.com/*"]}
+-- api.yaml --
+servers: [{url: /}]
+openapi: 3.0.0
+-- old.json --
+{"swagger": "2.0", "security": [{"key": []}]}
+-- kong.yml --
+_format_version: "3.0"
+services: [{name: shop, host: shop}]
 -- compose-api.yaml --
 consumers: [{name: a}]
 -- .git/a.yaml --
@@ -25,7 +33,7 @@ secrets: []
 routes: []
 `)
 	files, err := Reader{}.Read([]string{dir})
-	if err != nil || len(files.Resources) != 1 || len(files.Passed) != 3 {
+	if err != nil || len(files.Resources) != 1 || len(files.Passed) != 6 {
 		t.Errorf("got %+v, %v", files, err)
 	}
 	if _, err := (Reader{}).Read([]string{dir + "/compose.yaml"}); err == nil {
