@@ -68,6 +68,9 @@ func (s *Site) Provision(ctx caddy.Context) error {
 		if token == "" || strings.ContainsAny(token, " \t\r\n") {
 			return errors.New("a token must not be empty or contain spaces")
 		}
+		if resource.Unexpanded(token) {
+			return errors.New("token " + resource.UnexpandedProblem)
+		}
 		s.sums = append(s.sums, sha256.Sum256([]byte(token)))
 	}
 	s.handler = New(appLookup(ctx), ctx.Logger())

@@ -168,7 +168,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	if a.headers, err = handlers.ParseGlobalHeaders(a.GlobalHeaders); err != nil {
 		return err
 	}
-	if a.keks, err = parseKEKs(a.EncryptionKey); err != nil {
+	if a.keks, err = a.parseKEKs(a.EncryptionKey); err != nil {
 		return err
 	}
 	if err = a.provisionCluster(); err != nil {

@@ -8,18 +8,22 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
 	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // parseKEKs parses the values of the encryption_key option into key-encryption keys. An error may name a placeholder
 // that expanded to nothing, but never includes a key.
-func parseKEKs(texts []string) ([]*keyring.KEK, error) {
+func (a *App) parseKEKs(texts []string) ([]*keyring.KEK, error) {
 	repl := caddy.NewReplacer()
 	keks := make([]*keyring.KEK, len(texts))
 	for i, text := range texts {
 		text, err := repl.ReplaceOrErr(text, true, true)
 		if err != nil {
 			return nil, fmt.Errorf("encryption_key: %w", err)
+		}
+		if i == 0 && resource.Unexpanded(text) { // no error, because stored secrets may need it
+			a.logger.Warn("encryption_key " + resource.UnexpandedProblem + "; to rotate it, list the new key before it")
 		}
 		if keks[i], err = keyring.ParseKEK(text); err != nil {
 			return nil, fmt.Errorf("encryption_key %w", err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
 )
 
@@ -104,6 +105,15 @@ func replaceOnSite(env *policy.Env, text string) (string, error) {
 		return text, nil
 	}
 	return caddy.NewReplacer().ReplaceOrErr(text, true, true)
+}
+
+// siteSecret replaces the placeholders in a secret of a site.
+func siteSecret(text string) (string, error) {
+	text, err := caddy.NewReplacer().ReplaceOrErr(text, true, true)
+	if err == nil && resource.Unexpanded(text) {
+		return "", errors.New(resource.UnexpandedProblem)
+	}
+	return text, err
 }
 
 func checkURL(option, text string) error {

@@ -38,7 +38,7 @@ func (j *JWT) provisionKeys() (err error) {
 	case j.SharedSecret != "" && !j.env.Site:
 		return errors.New("shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret")
 	case j.SharedSecret != "":
-		text, err := replaceOnSite(j.env, j.SharedSecret)
+		text, err := siteSecret(j.SharedSecret)
 		if err != nil {
 			return fmt.Errorf("shared_secret: %w", err)
 		}

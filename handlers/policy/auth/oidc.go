@@ -185,7 +185,7 @@ func (o *OIDC) checkSecret() (err error) {
 	case o.ClientSecret == "":
 		return errors.New("client_secret is required, such as {env.CLIENT_SECRET}")
 	}
-	if o.ClientSecret, err = caddy.NewReplacer().ReplaceOrErr(o.ClientSecret, true, true); err != nil {
+	if o.ClientSecret, err = siteSecret(o.ClientSecret); err != nil {
 		return fmt.Errorf("client_secret: %w", err)
 	}
 	return checkSecretLength(o.ClientSecret)

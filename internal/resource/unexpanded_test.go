@@ -1,0 +1,31 @@
+package resource
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestUnexpandedCredentials(t *testing.T) {
+	for _, value := range []string{
+		"$DGATE_ADMIN_TOKEN", "$dgate_admin_token", "${ADMIN_TOKEN:-dev}", "$(DGATE_ADMIN_TOKEN)", "%DGATE_ADMIN_TOKEN%",
+		"$env:ADMIN_TOKEN", "${{ secrets.TOKEN }}", "{{.Values.token}}", "{$DGATE_ADMIN_TOKEN}", "{env.ADMIN_TOKEN}",
+		"{ENV:ADMIN_TOKEN}", "{vault://env/token}", "@admin-token.txt", "@/run/secrets/token",
+	} {
+		for _, obj := range []Object{
+			&Token{Name: "t", Role: RoleAdmin, Namespaces: []string{Everywhere}, Value: value},
+			&APIKey{Name: "k", Namespace: "n", Consumer: "c", Value: value},
+		} {
+			if err := obj.Validate(); err == nil || !strings.Contains(err.Error(), UnexpandedProblem) || strings.Contains(err.Error(), value) {
+				t.Errorf("%T %s: %v", obj, value, err)
+			}
+		}
+	}
+	for _, value := range []string{
+		NewKeyText("k"), "$Xk3_vQ9zLm2Rt8Wp", "@Xk3.vQ9zLm2Rt8Wp", "$2a$10$abcdefghijk", `{"env":{"a":"bcdef"}}`,
+		"{3F2504E0-4F89-41D3-9A0C-0305E82C3301}",
+	} {
+		if _, err := HashValue(value); err != nil {
+			t.Errorf("%s: %v", value, err)
+		}
+	}
+}
