@@ -126,3 +126,62 @@ func TestReroutedBlame(t *testing.T) {
 		p.see(".inspector .changes li:first-child", "changed route default/"+name+"-item")
 	}
 }
+
+// An unrelated change of the same kind follows each cause.
+func TestBlameSkipsUnrelatedChanges(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	const key = "globex-0123456789abcdefgh"
+	put(t, c, "namespace/default", `{"strictPaths": true}`)
+	put(t, c, "service/default/app", fmt.Sprintf(`{"urls": [%q]}`, harness.NewUpstream(t, "up", harness.HTTP).URL))
+	put(t, c, "consumer/default/globex", `{}`)
+	put(t, c, "key/default/globex", `{"consumer": "globex", "value": "`+key+`"}`)
+	route := func(name, fields string) { put(t, c, "route/default/"+name, `{"service": "app", `+fields+`}`) }
+	route("other", `"paths": ["/other"]`)
+	route("site", `"paths": ["/site/*"]`)
+	route("either", `"paths": ["/either"], "use": [{"auth": {"any": [{"key-auth": {}}]}}]`)
+
+	remove(t, c, "key/default/globex")
+	route("admin", `"paths": ["/site/admin/*"], "use": [{"key-auth": {}}]`)
+	put(t, c, "consumer/default/globex", `{"plan": "gold"}`)
+	route("other", `"paths": ["/another"]`)
+	send(t, c, 5, "/either", key, http.StatusUnauthorized)
+	send(t, c, 5, "/site/admin", "", http.StatusBadRequest)
+	send(t, c, 5, "/another?status=429", "", http.StatusTooManyRequests)
+
+	p := openConsole(t, b, c.Site)
+	for name, change := range map[string]string{"either": "deleted key default/globex", "site": "created route default/admin"} {
+		p.press(".ranking.routes button", name)
+		p.see(".inspector .changes li:first-child", change)
+	}
+	p.press(".ranking.routes button", "other")
+	p.see(".causes li", "Response from")
+}
+
+// No route matches after a change.
+func TestUnroutedBlame(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	var many strings.Builder // more than the history lists
+	for i := range 101 {
+		fmt.Fprintf(&many, `{"kind": "consumer", "put": {"name": "c%d"}},`, i)
+	}
+	for change, operations := range map[string]string{
+		"created consumer": many.String() + `{"kind": "route", "delete": {"namespace": "default", "name": "shop"}}`,
+		"created domain":   `{"kind": "domain", "put": {"name": "shop", "patterns": ["shop.test"]}}`,
+	} {
+		c := harness.Start(t, consoleFile)
+		put(t, c, "route/default/shop", `{"paths": ["/shop"]}`)
+		put(t, c, "route/default/other", `{"paths": ["/other"]}`)
+		a, err := harness.Do(t.Context(), harness.Request{Method: "POST", URL: c.Admin + "/dgate/api/v1/apply", Body: strings.NewReader(`{"operations": [` + operations + `]}`)})
+		if err != nil || a.Status != http.StatusOK {
+			t.Fatal(a, err)
+		}
+		put(t, c, "route/default/other", `{"paths": ["/another"]}`)
+		send(t, c, 5, "/shop", "", http.StatusNotFound)
+		v := visitor{page: openConsole(t, b, c.Site)}
+		v.clickSpike("tone-client")
+		v.see(".inspector .changes li:first-child", change)
+	}
+}

@@ -60,13 +60,6 @@ async function abandons({ kind, key, action, fields = [] }: Change, path: string
 export async function involving(seen: Suspect, recent: Transaction[], signal: AbortSignal): Promise<(t: Transaction) => boolean> {
   const { namespace = "", policy, status = 0 } = seen;
   if (seen.canary) return (t) => !!t.canary && (t.canary.namespace || namespace) === namespace;
-  if (!seen.route && !seen.service && !policy)
-    return (t) =>
-      t.changes.some((c) =>
-        c.kind === "domain"
-          ? c.action !== "created" || !namespace // a namespace's first domain takes the other hosts away
-          : c.kind === "route" && c.action !== "created" && c.key.namespace === namespace,
-      );
   const route: Uses = seen.route ? await usesOf(signal, "route", namespace, seen.route) : {};
   const serviceName = seen.service ?? route.service;
   const service: Uses = serviceName ? await usesOf(signal, "service", namespace, serviceName) : {};
@@ -79,7 +72,7 @@ export async function involving(seen: Suspect, recent: Transaction[], signal: Ab
     rejected = !!policy && [401, 403, 503].includes(status);
   const names: Record<string, (string | undefined)[]> = {
     namespace: owners.length ? [namespace] : [],
-    route: [seen.route],
+    route: [seen.route, seen.reason?.match(/\broute (\S+) requires /)?.[1]], // an ambiguous request fails because of another route
     consumer: [seen.consumer],
     service: [seen.service, route.service, ...named],
     module: [...modules, ...named],
@@ -91,19 +84,24 @@ export async function involving(seen: Suspect, recent: Transaction[], signal: Ab
     if (!rejected) return false;
     if (kind === "key" && seen.reason?.includes(`the key ${key.name} `)) return true;
     // A request with a deleted or replaced key has no consumer.
-    return (kind === "key" || kind === "consumer") && action !== "created" && !seen.consumer && policy.endsWith("-auth");
+    return kind === (status === 401 ? "key" : "consumer") && action !== "created" && !seen.consumer && policy.endsWith("auth");
   };
   const own = (t: Transaction) => t.changes.filter((c) => (c.key.namespace ?? c.key.name) === namespace),
-    direct = (t: Transaction) => own(t).some(affects);
+    direct = (t: Transaction) => own(t).some(affects),
+    editsRoute = (t: Transaction) => own(t).some((c) => c.kind === "route" && c.action !== "created");
   // A listing has no fields, and only the first changes of a large transaction.
-  const unclear = (t: Transaction) => !direct(t) && (t.more || own(t).some((c) => c.kind === "route" && c.action !== "created"));
+  const unclear = (t: Transaction) => !direct(t) && (t.more || editsRoute(t));
   const examine = async (t: Transaction) => {
     const whole = await data<Transaction>(`history/${t.index}`, { signal }).catch(() => t),
       { path } = seen;
     if (direct(whole)) return t;
-    const moved = path && seen.route ? own(whole).slice(0, maxChanges).map((c) => abandons(c, path, route, signal)) : [];
+    const moved = path ? own(whole).slice(0, maxChanges).map((c) => abandons(c, path, route, signal)) : [];
     return (await Promise.all(moved)).includes(true) && t;
   };
   const found = await Promise.all(recent.filter(unclear).slice(0, maxDetails).map(examine));
-  return (t) => direct(t) || found.includes(t);
+  if (seen.route || seen.service || policy) return (t) => direct(t) || found.includes(t);
+  // No route matched. A namespace's first domain takes the other hosts away.
+  return (t) =>
+    t.changes.some((c) => c.kind === "domain" && (c.action !== "created" || !namespace)) ||
+    (found.some(Boolean) ? found.includes(t) : editsRoute(t));
 }
