@@ -105,12 +105,16 @@ var (
 	foreignType      = regexp.MustCompile(`\{[\w-]+:(int|long|float|str|string|uuid|guid|alpha|path)\}`)
 	foreignParameter = regexp.MustCompile(`^(?::(.+)|<(?:\w+:)?(\w+)>|\[(\w+)\])$`)
 	foreignRegexp    = regexp.MustCompile(`/\.[*+]$|\(\.\+\)|\][*+]|\\[dw.]|\(\w+\||\[\.\.\.|\$$`)
+	patternInURL     = regexp.MustCompile(`^[^?]*(\{\w+\}|/\*$)`)
 	foreignReference = regexp.MustCompile(`\$\d|\$\{\w+\}|/:\w+`)
 )
 
 // Warnings reports what is valid in a service, but probably not intended.
 func (s *Service) Warnings() (warnings []string) {
 	for i, url := range s.URLs {
+		if patternInURL.MatchString(url) {
+			warnings = append(warnings, index("urls", i)+" has a parameter or wildcard, which is sent literally; use the route's rewrite to change the path")
+		}
 		if joinedURLs.MatchString(url) { // not quoted, because its query may hold a credential
 			warnings = append(warnings, index("urls", i)+" is a single URL, not several; make each URL an element of the list")
 		}
