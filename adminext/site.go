@@ -69,7 +69,7 @@ func (s *Site) Provision(ctx caddy.Context) error {
 			return errors.New("a token must not be empty or contain spaces")
 		}
 		if resource.Unexpanded(token) {
-			return errors.New("token " + resource.UnexpandedProblem)
+			ctx.Logger().Warn("token " + resource.UnexpandedProblem)
 		}
 		s.sums = append(s.sums, sha256.Sum256([]byte(token)))
 	}

@@ -22,7 +22,7 @@ func (a *App) parseKEKs(texts []string) ([]*keyring.KEK, error) {
 		if err != nil {
 			return nil, fmt.Errorf("encryption_key: %w", err)
 		}
-		if i == 0 && resource.Unexpanded(text) { // no error, because stored secrets may need it
+		if i == 0 && resource.Unexpanded(text) { // the other keys only decrypt
 			a.logger.Warn("encryption_key " + resource.UnexpandedProblem + "; to rotate it, list the new key before it")
 		}
 		if keks[i], err = keyring.ParseKEK(text); err != nil {

@@ -47,9 +47,7 @@ func (a *attempt) secretWarnings() (warnings []string, err error) {
 	var users []resource.PolicyHolder
 	for _, c := range a.changes {
 		after[c.Target()] = c.Object
-		if secret, ok := c.Object.(*resource.Secret); ok && resource.Unexpanded(secret.Data) {
-			warnings = append(warnings, fmt.Sprintf("secret %s: data %s", secret.Name, resource.UnexpandedProblem))
-		}
+		warnings = append(warnings, resource.UnexpandedWarnings(c.Object)...)
 		if user, ok := c.Object.(resource.PolicyHolder); ok && user.Validate() == nil {
 			users = append(users, user)
 		}

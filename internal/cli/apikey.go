@@ -41,6 +41,12 @@ func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, i
 		return fmt.Errorf("input error: %w", err)
 	}
 	if !in.needsValue() {
+		if resource.Unexpanded(in.word("value")) {
+			s.warn([]string{"value " + resource.UnexpandedProblem})
+		}
+		if err := s.checkStrict(); err != nil {
+			return err
+		}
 		if err := in.hashValue(in.word("value")); err != nil {
 			return err
 		}

@@ -204,7 +204,11 @@ func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use 
 			return files.Resources.Locate(err)
 		}
 	}
-	s.warnAt(p.effects.Warnings, files.Resources.Places().Located)
+	locate := files.Resources.Places().Located
+	for _, r := range files.Resources { // the server gets only the hashes of keys and tokens
+		s.warnAt(resource.UnexpandedWarnings(r.Object), locate)
+	}
+	s.warnAt(p.effects.Warnings, locate)
 	return use(client, p)
 }
 

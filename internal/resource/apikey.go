@@ -25,6 +25,8 @@ type APIKey struct {
 	ExpiresAt Time     `json:"expiresAt,omitzero" help:"Expiry time. Without it, the key is valid until deleted."`
 	Tags      []string `json:"tags,omitempty" help:"Free-form labels."`
 	Meta      `json:"-"`
+
+	unexpanded bool // Validate has hashed an [Unexpanded] value
 }
 
 // Key implements [Object].
@@ -37,6 +39,7 @@ func (k *APIKey) SetKey(key Key) { k.Namespace, k.Name = key.Namespace, key.Name
 func (k *APIKey) Validate() error {
 	k.Tags = unique(k.Tags)
 	errs := append(checkScoped(k.Name, k.Namespace, k.Tags), checkName("consumer", k.Consumer))
+	k.unexpanded = k.unexpanded || Unexpanded(k.Value)
 	errs = append(errs, checkHash("key", &k.Hash, &k.Value)...)
 	return errors.Join(errs...)
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"strings"
 )
 
@@ -30,25 +29,12 @@ const keyPrefix = "dgate_"
 // which nobody can try one by one; so a hash that is slow on purpose, as for passwords, would gain nothing.
 func HashKey(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text)) }
 
-// unexpanded matches a reference to a variable or file, as shells, templates, Caddy and curl write it.
-var unexpanded = regexp.MustCompile(`^(\$[A-Z][A-Z0-9_]+|\$[a-z]+(_[a-z]+)+|\$env:\w+|%[A-Z][A-Z0-9_]+%|\$\{.+\}|\$\(.+\)|` +
-	`\{\{.+\}\}|\{\$\w+(:.*)?\}|\{ ?(?i:env|file|vault)[.:].+\}|@([.~]*/[\w./-]+|[\w./-]+\.[a-z]{3,5}))$`)
-
-// Unexpanded reports whether a credential is only a reference, such as $ADMIN_TOKEN, which anyone could guess.
-func Unexpanded(credential string) bool { return unexpanded.MatchString(credential) }
-
-// UnexpandedProblem completes a sentence that begins with the name of an [Unexpanded] field or option.
-const UnexpandedProblem = "looks like an unexpanded variable or file name, which could be guessed; " +
-	"write {env.NAME} in a resource file or Caddyfile, or <field>@=<file> in a command"
-
 // HashValue is the hash of the field value, as the field hash has it. The error is a *[FieldError] if others could
 // guess the text, or could not send it.
 func HashValue(text string) (hash string, err error) {
 	switch {
 	case len(text) < minKey || len(text) > maxKeyText:
 		err = Invalid("value", "", "must have %d to %d characters: a short one could be guessed", minKey, maxKeyText)
-	case Unexpanded(text):
-		err = Invalid("value", "", UnexpandedProblem)
 	case strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 		err = Invalid("value", "", "may only contain printable ASCII without spaces")
 	}

@@ -39,6 +39,8 @@ type Token struct {
 	ExpiresAt  Time     `json:"expiresAt,omitzero" help:"Expiry time. Without it, the token is valid until deleted."`
 	Tags       []string `json:"tags,omitempty" help:"Free-form labels."`
 	Meta       `json:"-"`
+
+	unexpanded bool // Validate has hashed an [Unexpanded] value
 }
 
 // Key implements [Object].
@@ -52,6 +54,7 @@ func (t *Token) Validate() error {
 	t.Tags = unique(t.Tags)
 	errs := append(checkTags(t.Tags), checkName("name", t.Name))
 	errs = append(errs, t.checkRights()...)
+	t.unexpanded = t.unexpanded || Unexpanded(t.Value)
 	errs = append(errs, checkHash("token", &t.Hash, &t.Value)...)
 	return errors.Join(errs...)
 }

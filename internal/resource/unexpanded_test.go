@@ -1,22 +1,28 @@
 package resource
 
 import (
-	"strings"
+	"errors"
+	"slices"
 	"testing"
 )
 
 func TestUnexpandedCredentials(t *testing.T) {
 	for _, value := range []string{
 		"$DGATE_ADMIN_TOKEN", "$dgate_admin_token", "${ADMIN_TOKEN:-dev}", "$(DGATE_ADMIN_TOKEN)", "%DGATE_ADMIN_TOKEN%",
-		"$env:ADMIN_TOKEN", "${{ secrets.TOKEN }}", "{{.Values.token}}", "{$DGATE_ADMIN_TOKEN}", "{env.ADMIN_TOKEN}",
+		"$env:ADMIN_TOKEN", "${{secrets.TOKEN}}", "{{.Values.token}}", "{$DGATE_ADMIN_TOKEN}", "{env.ADMIN_TOKEN}",
 		"{ENV:ADMIN_TOKEN}", "{vault://env/token}", "@admin-token.txt", "@/run/secrets/token",
 	} {
 		for _, obj := range []Object{
 			&Token{Name: "t", Role: RoleAdmin, Namespaces: []string{Everywhere}, Value: value},
 			&APIKey{Name: "k", Namespace: "n", Consumer: "c", Value: value},
 		} {
-			if err := obj.Validate(); err == nil || !strings.Contains(err.Error(), UnexpandedProblem) || strings.Contains(err.Error(), value) {
+			// The second validation sees only the hash.
+			if err := errors.Join(obj.Validate(), obj.Validate()); err != nil {
 				t.Errorf("%T %s: %v", obj, value, err)
+			}
+			want := []string{obj.Key().Kind + " " + obj.Key().Name + ": value " + UnexpandedProblem}
+			if got := UnexpandedWarnings(obj); !slices.Equal(got, want) {
+				t.Errorf("%T %s: warnings %q", obj, value, got)
 			}
 		}
 	}
@@ -24,8 +30,8 @@ func TestUnexpandedCredentials(t *testing.T) {
 		NewKeyText("k"), "$Xk3_vQ9zLm2Rt8Wp", "@Xk3.vQ9zLm2Rt8Wp", "$2a$10$abcdefghijk", `{"env":{"a":"bcdef"}}`,
 		"{3F2504E0-4F89-41D3-9A0C-0305E82C3301}",
 	} {
-		if _, err := HashValue(value); err != nil {
-			t.Errorf("%s: %v", value, err)
+		if Unexpanded(value) {
+			t.Errorf("%s counts as unexpanded", value)
 		}
 	}
 }

@@ -107,11 +107,11 @@ func replaceOnSite(env *policy.Env, text string) (string, error) {
 	return caddy.NewReplacer().ReplaceOrErr(text, true, true)
 }
 
-// siteSecret replaces the placeholders in a secret of a site.
-func siteSecret(text string) (string, error) {
+// siteSecret replaces the placeholders in a secret option of a site, and warns if the result could be guessed.
+func siteSecret(ctx caddy.Context, option, text string) (string, error) {
 	text, err := caddy.NewReplacer().ReplaceOrErr(text, true, true)
 	if err == nil && resource.Unexpanded(text) {
-		return "", errors.New(resource.UnexpandedProblem)
+		ctx.Logger().Warn(option + " " + resource.UnexpandedProblem)
 	}
 	return text, err
 }

@@ -133,7 +133,7 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 		j.Audience = policy.StringList{j.Resource}
 	}
 	j.cache = jwt.NewCache()
-	return j.provisionKeys()
+	return j.provisionKeys(ctx)
 }
 
 // Cleanup implements [caddy.CleanerUpper].

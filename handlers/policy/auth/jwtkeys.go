@@ -6,11 +6,13 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/caddyserver/caddy/v2"
+
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 )
 
 // provisionKeys sets up the key source.
-func (j *JWT) provisionKeys() (err error) {
+func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 	var given []string
 	for _, option := range [...]struct{ name, value string }{{"key", j.Key}, {"jwks", j.JWKS}, {"secret", j.Secret}, {"shared_secret", j.SharedSecret}} {
 		if option.value != "" {
@@ -38,7 +40,7 @@ func (j *JWT) provisionKeys() (err error) {
 	case j.SharedSecret != "" && !j.env.Site:
 		return errors.New("shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret")
 	case j.SharedSecret != "":
-		text, err := siteSecret(j.SharedSecret)
+		text, err := siteSecret(ctx, "shared_secret", j.SharedSecret)
 		if err != nil {
 			return fmt.Errorf("shared_secret: %w", err)
 		}

@@ -127,7 +127,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	if o.ClientID == "" {
 		return errors.New("client_id is required")
 	}
-	if err := o.checkSecret(); err != nil {
+	if err := o.checkSecret(ctx); err != nil {
 		return err
 	}
 	if o.required, err = compileClaims(mergeClaims(o.Claims, o.ClaimValues)); err != nil {
@@ -172,7 +172,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	return nil
 }
 
-func (o *OIDC) checkSecret() (err error) {
+func (o *OIDC) checkSecret(ctx caddy.Context) (err error) {
 	switch {
 	case !o.env.Site && o.ClientSecret != "":
 		return errors.New("client_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret")
@@ -185,7 +185,7 @@ func (o *OIDC) checkSecret() (err error) {
 	case o.ClientSecret == "":
 		return errors.New("client_secret is required, such as {env.CLIENT_SECRET}")
 	}
-	if o.ClientSecret, err = siteSecret(o.ClientSecret); err != nil {
+	if o.ClientSecret, err = siteSecret(ctx, "client_secret", o.ClientSecret); err != nil {
 		return fmt.Errorf("client_secret: %w", err)
 	}
 	return checkSecretLength(o.ClientSecret)

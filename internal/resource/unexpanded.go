@@ -1,0 +1,31 @@
+package resource
+
+import "regexp"
+
+// unexpanded matches a reference to a variable or file, as shells, templates, Caddy and curl write it.
+var unexpanded = regexp.MustCompile(`^(\$[A-Z][A-Z0-9_]+|\$[a-z]+(_[a-z]+)+|\$env:\w+|%[A-Z][A-Z0-9_]+%|\$\{.+\}|\$\(.+\)|` +
+	`\{\{.+\}\}|\{\$\w+(:.*)?\}|\{ ?(?i:env|file|vault)[.:].+\}|@([.~]*/[\w./-]+|[\w./-]+\.[a-z]{3,5}))$`)
+
+// Unexpanded reports whether a credential is only a reference, such as $ADMIN_TOKEN, which anyone could guess.
+func Unexpanded(credential string) bool { return unexpanded.MatchString(credential) }
+
+// UnexpandedProblem completes a sentence that begins with the name of an [Unexpanded] field or option.
+const UnexpandedProblem = "looks like an unexpanded variable or file name, which could be guessed; " +
+	"write {env.NAME} in a resource file or Caddyfile, or <field>@=<file> in a command"
+
+// UnexpandedWarnings warns about a validated key, token or secret whose value is [Unexpanded].
+func UnexpandedWarnings(obj Object) []string {
+	field, found := "value", false
+	switch obj := obj.(type) {
+	case *APIKey:
+		found = obj.unexpanded
+	case *Token:
+		found = obj.unexpanded
+	case *Secret:
+		field, found = "data", Unexpanded(obj.Data)
+	}
+	if !found {
+		return nil
+	}
+	return []string{obj.Key().Kind + " " + obj.Key().Name + ": " + field + " " + UnexpandedProblem}
+}
