@@ -86,17 +86,17 @@ type membership struct {
 	timing    memberTiming
 	finder    resolver
 
-	forming   atomic.Bool            // a bootstrap is in progress
-	joining   atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
-	joinNow   chan struct{}          // wakes maintainMembership, to join or report status now
-	mu        sync.Mutex
-	extra     []string // addresses from Node.Join
-	target    string   // the cluster that this node asked to join; not persisted
-	removed   bool
-	confirmed bool   // a leader has confirmed membership since this process started
-	replaced  string // why this process must stop using its server ID, or ""
-	doubted   bool   // a peer has sent echo.ReplacedBy once; a second such response sets replaced
-	told      string // why the leader cannot reach or does not promote this server, or ""
+	forming      atomic.Bool            // a bootstrap is in progress
+	joining      atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
+	joinNow      chan struct{}          // wakes maintainMembership, to join or report status now
+	mu           sync.Mutex
+	extra        []string // addresses from Node.Join
+	target       string   // the cluster that this node asked to join; not persisted
+	removed      bool
+	confirmed    bool   // a leader has confirmed membership since this process started
+	replaced     string // why this process must stop using its server ID, or ""
+	reportedOnce bool   // a peer has sent echo.ReplacedBy once; a second such response sets replaced
+	told         string // why the leader cannot reach or does not promote this server, or ""
 
 	strayFrom string    // address of the last caller of serveStray
 	strayAt   time.Time // when it called

@@ -139,8 +139,8 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	wasRemoved, wasMember := ms.removed, ms.confirmed
 	ms.removed = a.Gone
 	ms.confirmed = ms.confirmed || !a.Gone
-	first := a.ReplacedBy != "" && !ms.doubted
-	ms.doubted = a.ReplacedBy != ""
+	first := a.ReplacedBy != "" && !ms.reportedOnce
+	ms.reportedOnce = a.ReplacedBy != ""
 	ms.mu.Unlock()
 	switch c := ms.clusterConfig(); {
 	case a.Gone && !wasMember && c != nil && c.LeaveOnExit:

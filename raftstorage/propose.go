@@ -107,11 +107,11 @@ func (s *store) writable() error {
 // submit retries until the command is applied or time runs out. Retrying after an unknown outcome is safe, because a
 // command ID is applied at most once.
 func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (state.Outcome, error) {
-	var doubt error // set when an attempt may have been applied
+	var uncertain error // set when an attempt may have been applied
 	giveUp := func(err error) (state.Outcome, error) {
 		switch {
-		case doubt != nil:
-			return state.Outcome{}, unknownOutcome(doubt)
+		case uncertain != nil:
+			return state.Outcome{}, unknownOutcome(uncertain)
 		case s.stopped():
 			return state.Outcome{}, closedError()
 		case ctx.Err() != nil:
@@ -132,7 +132,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			// A large command is split across log entries, which the state machine buffers. It evicted this command's
 			// entries to make room for other large commands, so send the command again.
 			err = outcome.Err
-		case err == nil && doubt == nil && errors.Is(outcome.Err, state.ErrForgotten):
+		case err == nil && uncertain == nil && errors.Is(outcome.Err, state.ErrForgotten):
 			// The command was rejected as too old to deduplicate, because this node is far behind. All earlier attempts
 			// are known to have failed, so nothing was changed.
 			return state.Outcome{}, &resource.Error{Code: resource.NoLeader, Message: "this node is too far behind to change anything; try again", Err: outcome.Err}
@@ -140,12 +140,12 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			return state.Outcome{}, unknownOutcome(outcome.Err)
 		case err == nil:
 			return outcome, nil
-		case resource.CodeOf(err) == resource.Overloaded && doubt == nil, resource.CodeOf(err) == resource.IndexTimeout:
+		case resource.CodeOf(err) == resource.Overloaded && uncertain == nil, resource.CodeOf(err) == resource.IndexTimeout:
 			return outcome, err
 		case ctx.Err() != nil:
-			doubt = cmp.Or(s.storageFailure(), context.Cause(ctx))
+			uncertain = cmp.Or(s.storageFailure(), context.Cause(ctx))
 		case !neverApplied(err):
-			doubt = err
+			uncertain = err
 			cancel()                                   // after an unknown outcome, restart the wait for a leader
 			waiting, cancel = s.withLeaderTimeout(ctx) //nolint:fatcontext // derived from ctx, not nested
 		}
@@ -155,7 +155,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		// Pause with ctx rather than with the waiting context. After an unknown outcome, retries can continue past that
 		// context's deadline, and an expired context would skip the pause.
 		s.leading.other(ctx, l, pause)
-		if doubt == nil && waiting.Err() != nil {
+		if uncertain == nil && waiting.Err() != nil {
 			return giveUp(err)
 		}
 	}

@@ -35,7 +35,7 @@ func (x *Exchange) trackerOf(t *Target) *tracker {
 const (
 	rankSkipped = 1 << 16
 	rankTried   = 1 << 17 // for each failed attempt of this request, up to maxTried
-	rankDoubted = 1 << 28
+	rankDemoted = 1 << 28
 	excluded    = 1 << 30
 
 	maxTried = 1 << 10
@@ -128,7 +128,7 @@ func (x *Exchange) rank(t *Target, now time.Time) int {
 func (h *tracker) rank(now time.Time) (bits int) {
 	c := h.condition()
 	if c&(condemned|unready) != 0 {
-		bits = rankDoubted
+		bits = rankDemoted
 	}
 	if c&skipped != 0 && !h.probe(now, false) {
 		bits |= rankSkipped

@@ -157,8 +157,8 @@ func (k lookupKey) ask(ctx context.Context, server string, before []discovered) 
 		ips, failure := resolver.LookupNetIP(ctx, "ip", record.Target)
 		resolved = resolved || len(ips) > 0
 		if resolved || k.srv {
-			kept, doubt := unconfirmed(ctx, resolver, record.Target, ips, before)
-			ips, failure = append(ips, kept...), cmp.Or(failure, doubt)
+			kept, lookupErr := unconfirmed(ctx, resolver, record.Target, ips, before)
+			ips, failure = append(ips, kept...), cmp.Or(failure, lookupErr)
 		}
 		if ctx.Err() != nil {
 			return nil, withServer(cmp.Or(failure, ctx.Err()), server)

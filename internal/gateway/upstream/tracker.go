@@ -25,13 +25,13 @@ type condition uint32
 const (
 	failing condition = 1 << iota // its last attempt has failed
 	skipped                       // it is tried only if no other is left
-	doubted                       // it fails its passive checks, but requests may have caused that; it is the very last resort
+	demoted                       // it fails its passive checks, but requests may have caused that; it is the very last resort
 	ejected                       // it certainly fails its passive checks
 	down                          // it fails its active checks
-	unready                       // it has failed an active check and passed none; like doubted, it is the last resort
+	unready                       // it has failed an active check and passed none; like demoted, it is the last resort
 
 	out       = ejected | down // it gets no requests
-	condemned = out | doubted  // it fails its health checks
+	condemned = out | demoted  // it fails its health checks
 )
 
 // trackerKey identifies an upstream across changes of its service.
@@ -219,7 +219,7 @@ func (h *tracker) count(checks *passiveCheck, certain bool) {
 func (h *tracker) remember(counted []countedFailure) {
 	h.counted = counted
 	h.recent.Store(int64(len(counted)))
-	h.set(doubted, len(counted) > 0 && len(counted) >= h.maxFails)
+	h.set(demoted, len(counted) > 0 && len(counted) >= h.maxFails)
 	h.set(ejected, h.certain > 0 && h.certain >= h.maxFails)
 	if h.expiry != nil {
 		h.expiry.Stop()

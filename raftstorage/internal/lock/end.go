@@ -14,7 +14,7 @@ func (l *Manager) retire(s *session) bool {
 	defer l.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.users > 0 || len(s.doubtful) > 0 || time.Since(s.unused) < l.timing.Idle {
+	if s.users > 0 || len(s.unsettled) > 0 || time.Since(s.unused) < l.timing.Idle {
 		return false
 	}
 	if l.session == s {

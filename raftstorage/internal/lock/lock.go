@@ -68,7 +68,7 @@ func (k *Lock) Unlock(ctx context.Context) error {
 		err = nil
 	}
 	if err != nil {
-		k.session.doubt(k.attempt, k.Name)
+		k.session.markUnsettled(k.attempt, k.Name)
 		err = fmt.Errorf("unlock %s: %w", k.Name, err)
 	}
 	k.session.forget(k.attempt)
@@ -234,7 +234,7 @@ func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.
 		outcome, err := l.group.Change(l.ctx, op)
 		if err != nil {
 			if mayBeApplied(err) {
-				s.doubt(attempt, op.Key.Name)
+				s.markUnsettled(attempt, op.Key.Name)
 			}
 			s.forget(attempt)
 		}
@@ -242,7 +242,7 @@ func (l *Manager) put(ctx context.Context, s *session, attempt string, op state.
 		case answers <- answer{outcome, err}:
 		case <-gone:
 			if err == nil {
-				s.doubt(attempt, op.Key.Name)
+				s.markUnsettled(attempt, op.Key.Name)
 				s.forget(attempt)
 				l.settle(l.ctx, s)
 			}

@@ -87,16 +87,16 @@ type session struct {
 	end     context.CancelCauseFunc
 	overdue *time.Timer // ends the session if it is not renewed in time
 
-	mu       sync.Mutex
-	users    int              // locks that are held or being acquired
-	unused   time.Time        // when users was last decremented
-	live     map[string]bool  // holder.Attempt IDs of the locks that are held or being acquired
-	doubtful map[string]doubt // locks that an incomplete Acquire or Unlock may have left held, keyed by holder.Attempt
+	mu        sync.Mutex
+	users     int                      // locks that are held or being acquired
+	unused    time.Time                // when users was last decremented
+	live      map[string]bool          // holder.Attempt IDs of the locks that are held or being acquired
+	unsettled map[string]unsettledLock // locks that an incomplete Acquire or Unlock may have left held, keyed by holder.Attempt
 }
 
-// doubt is a lock that may still be stored as held by this node, because an Acquire or Unlock did not complete.
+// unsettledLock is a lock that may still be stored as held by this node, because an Acquire or Unlock did not complete.
 // [Manager.settle] releases it.
-type doubt struct {
+type unsettledLock struct {
 	name  string // the lock's name
 	since time.Time
 }
@@ -198,7 +198,7 @@ func (l *Manager) begin() (*session, error) {
 // began creates the in-memory session for a stored record. The TTL starts at proposedAt, the time when the record was
 // proposed.
 func (l *Manager) began(key resource.Key, proposedAt time.Time) *session {
-	s := &session{key: key, beats: 1, unused: time.Now(), live: map[string]bool{}, doubtful: map[string]doubt{}}
+	s := &session{key: key, beats: 1, unused: time.Now(), live: map[string]bool{}, unsettled: map[string]unsettledLock{}}
 	s.ctx, s.end = context.WithCancelCause(l.ctx)
 	s.overdue = time.AfterFunc(time.Until(proposedAt.Add(l.timing.TTL-l.timing.Margin)), func() { s.end(errSessionOverdue) })
 	return s

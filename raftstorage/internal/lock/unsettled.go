@@ -17,7 +17,7 @@ func mayBeApplied(err error) bool {
 // settle releases locks that s still holds in the store although no caller is using them. Such locks are left by a
 // failed Unlock, or by an Acquire that was canceled or had an unknown outcome.
 func (l *Manager) settle(ctx context.Context, s *session) {
-	for attempt, d := range s.doubts() {
+	for attempt, d := range s.unsettledLocks() {
 		rec, found, err := l.look(d.name)
 		if err != nil {
 			return
@@ -51,21 +51,21 @@ func (s *session) lives(attempt string) bool {
 	return s.live[attempt]
 }
 
-func (s *session) doubt(attempt, name string) {
+func (s *session) markUnsettled(attempt, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.doubtful[attempt] = doubt{name, time.Now()}
+	s.unsettled[attempt] = unsettledLock{name, time.Now()}
 }
 
 func (s *session) resolve(attempt string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.doubtful, attempt)
+	delete(s.unsettled, attempt)
 }
 
-// doubts returns a copy of s.doubtful: the locks that s may still hold although no caller is using them.
-func (s *session) doubts() map[string]doubt {
+// unsettledLocks returns a copy of s.unsettled: the locks that s may still hold although no caller is using them.
+func (s *session) unsettledLocks() map[string]unsettledLock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return maps.Clone(s.doubtful)
+	return maps.Clone(s.unsettled)
 }
