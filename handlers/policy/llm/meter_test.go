@@ -245,6 +245,8 @@ func FuzzMeter(f *testing.F) {
 			f.Add(r.body, uint(100), stream, stream)
 		}
 	}
+	f.Add([]byte(" id: 1\n\n"), uint(1), false, true)
+	f.Add([]byte(` data: {"choices":[],"usage":{"prompt_tokens":3}}`), uint(1), false, true)
 	f.Fuzz(func(t *testing.T, body []byte, at uint, stream, hide bool) {
 		r := response{media: plainJSON, body: body}
 		if at %= uint(len(body) + 1); stream {

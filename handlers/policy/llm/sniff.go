@@ -1,6 +1,7 @@
 package llm
 
 import (
+	"cmp"
 	"io"
 	"strings"
 )
@@ -16,6 +17,13 @@ type sniffer struct {
 func (s *sniffer) Write(p []byte) (int, error) {
 	if start := skipSpace(p); !s.decided && len(start) > 0 {
 		s.decided, s.isEvents = true, strings.ContainsRune(":deir", rune(start[0])) // a comment, data, event, id or retry
+		// Leading white space is passed on and not counted, whether or not it came in an earlier write.
+		if s.isEvents {
+			s.events.counts.estimate = 0
+			err := s.events.send(p[:len(p)-len(start)], nil)
+			_, rest := s.events.Write(start)
+			return len(p), cmp.Or(err, rest)
+		}
 	}
 	if s.isEvents {
 		return s.events.Write(p)
