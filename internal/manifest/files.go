@@ -92,14 +92,15 @@ func within(dir string) ([]file, error) {
 var namesKind = regexp.MustCompile(`(?m)(^|[{,\s])["']?(` + strings.Join(plurals(), "|") + `)["']?\s*:`)
 
 // isOther tells whether a file is of another program, such as a tsconfig.json: it has keys, and none
-// of them is a kind of resource, nor like one with a list of mappings. So is a file that declares another format.
+// of them is a kind of resource, nor like one with a list of mappings.
 func isOther(trees []*yaml.Node) bool {
 	keys := false
 	for _, tree := range trees {
-		if tree.Kind != yaml.MappingNode || declaresFormat(tree) {
+		if tree.Kind != yaml.MappingNode {
 			keys = keys || !isNull(tree)
 			continue
 		}
+		openAPI := isOpenAPI(tree)
 		for i := 0; i+1 < len(tree.Content); i += 2 {
 			key, value := tree.Content[i].Value, target(tree.Content[i+1])
 			keys = true
@@ -107,6 +108,7 @@ func isOther(trees []*yaml.Node) bool {
 				return false
 			}
 			list := value.Kind == yaml.SequenceNode && len(value.Content) > 0 && target(value.Content[0]).Kind == yaml.MappingNode
+			list = list && (!openAPI || key != "servers" && key != "security") // they resemble services and secrets
 			if list && resource.Nearest(key, plurals()) != "" {
 				return false
 			}
@@ -115,10 +117,10 @@ func isOther(trees []*yaml.Node) bool {
 	return keys
 }
 
-// declaresFormat reports whether a mapping is an OpenAPI document or a Kong file, whose keys resemble kinds.
-func declaresFormat(tree *yaml.Node) bool {
+// isOpenAPI reports whether a mapping is an OpenAPI document.
+func isOpenAPI(tree *yaml.Node) bool {
 	for pair := range slices.Chunk(tree.Content, 2) {
-		if key := pair[0].Value; key == "openapi" || key == "swagger" || key == "_format_version" {
+		if key := pair[0].Value; key == "openapi" || key == "swagger" {
 			return true
 		}
 	}

@@ -17,9 +17,6 @@ servers: [{url: /}]
 openapi: 3.0.0
 -- old.json --
 {"swagger": "2.0", "security": [{"key": []}]}
--- kong.yml --
-_format_version: "3.0"
-services: [{name: shop, host: shop}]
 -- compose-api.yaml --
 consumers: [{name: a}]
 -- .git/a.yaml --
@@ -33,7 +30,7 @@ secrets: []
 routes: []
 `)
 	files, err := Reader{}.Read([]string{dir})
-	if err != nil || len(files.Resources) != 1 || len(files.Passed) != 6 {
+	if err != nil || len(files.Resources) != 1 || len(files.Passed) != 5 {
 		t.Errorf("got %+v, %v", files, err)
 	}
 	if _, err := (Reader{}).Read([]string{dir + "/compose.yaml"}); err == nil {
@@ -45,6 +42,18 @@ routes: []
 	for _, patterns := range [][]string{{dir, dir + "/teams/*/*.yaml"}, {dir + "/teams/a"}, {dir + "/compose-api.yaml", Stdin}} {
 		if note := Unread(patterns); note != "" {
 			t.Errorf("%s: %s", patterns, note)
+		}
+	}
+}
+
+// If such a file were skipped, --prune would delete its resources.
+func TestStrayKeyDoesNotHideResources(t *testing.T) {
+	for _, stray := range []string{"openapi: api.yaml", "swagger: true", `_format_version: "3.0"`} {
+		for _, list := range []string{"consumers", "consumerz"} {
+			dir := unpack(t, "-- a.yaml --\n"+stray+"\n"+list+": [{name: a}]\n")
+			if files, err := (Reader{}).Read([]string{dir}); err == nil {
+				t.Errorf("%s beside %s: got %+v, want an error", stray, list, files)
+			}
 		}
 	}
 }
