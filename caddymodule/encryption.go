@@ -45,6 +45,9 @@ func (a *App) provisionCluster() (err error) {
 	if a.cluster.Secret != nil && text.Word(a.cluster.Secret.Text()) != a.cluster.Secret.Text() {
 		a.logger.Warn("the cluster secret includes surrounding quotes or a byte-order mark, so nodes whose secret lacks them cannot connect; docker run --env-file does not strip quotes")
 	}
+	if a.cluster.Secret != nil && resource.Unexpanded(a.cluster.Secret.Text()) {
+		a.logger.Warn("the cluster secret " + resource.UnexpandedProblem + "; rotate it with secret_previous")
+	}
 	keks, err := cluster.KEKs(a.cluster)
 	a.keks = append(a.keks, keks...)
 	return err

@@ -190,7 +190,12 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	if err != nil {
 		return false, a.refused(err)
 	}
-	a.warn(loaded.Warnings)
+	// Load checks only what has changed, but a credential that could be guessed deserves a warning every time.
+	warnings := slices.DeleteFunc(loaded.Warnings, func(w string) bool { return strings.HasSuffix(w, resource.UnexpandedProblem) })
+	for _, r := range a.objects {
+		warnings = append(warnings, resource.UnexpandedWarnings(r.Object)...)
+	}
+	a.warn(warnings)
 	return loaded.Recorded, nil
 }
 

@@ -105,7 +105,7 @@ var (
 	foreignType      = regexp.MustCompile(`\{[\w-]+:(int|long|float|str|string|uuid|guid|alpha|path)\}`)
 	foreignParameter = regexp.MustCompile(`^(?::(.+)|<(?:\w+:)?(\w+)>|\[(\w+)\])$`)
 	foreignRegexp    = regexp.MustCompile(`/\.[*+]$|\(\.\+\)|\][*+]|\\[dw.]|\(\w+\||\[\.\.\.|\$$`)
-	patternInURL     = regexp.MustCompile(`^[^?]*(\{\w+\}|/\*$)`)
+	patternInURL     = regexp.MustCompile(`^[^?]*(\{[\w+-]+\}|/:[a-z]|/\*$)`)
 	foreignReference = regexp.MustCompile(`\$\d|\$\{\w+\}|/:\w+`)
 )
 

@@ -36,7 +36,7 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 	for _, end := range []string{"{p:.+}.pdf", "{id:[0-9]+}", "{t:(b|c)}", "$metadata", "Items({id})", "c++", ".well-known/*", "shop.v1.*"} {
 		check(Route{Paths: []string{"/a/" + end}}, 0)
 	}
-	for url, want := range map[string]int{"http://a/u/{id}": 1, "http://a/*": 1, "http://a/?q={id}": 0} {
+	for url, want := range map[string]int{"http://a/u/{id}": 1, "http://a/*": 1, "http://a/{proxy+}": 1, "http://a/:id": 1, "http://a/?q={id}": 0} {
 		s := Service{Name: "s", Namespace: "n", URLs: []string{url}}
 		if err := s.Validate(); err != nil || len(s.Warnings()) != want {
 			t.Errorf("%s: %v, %q", url, err, s.Warnings())

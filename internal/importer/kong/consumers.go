@@ -124,6 +124,9 @@ func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines ma
 		} else if len(key.text) < 16 {
 			c.report(Differs, o.start, "a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it", u.name)
 		}
+		if resource.Unexpanded(key.text) {
+			c.report(Differs, o.start, "a key of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it", u.name)
+		}
 	}
 }
 
