@@ -40,7 +40,7 @@ type Token struct {
 	Tags       []string `json:"tags,omitempty" help:"Free-form labels."`
 	Meta       `json:"-"`
 
-	unexpanded bool // Validate has hashed an [Unexpanded] value
+	Guessable bool `json:"-"` // Validate has hashed an [Unexpanded] value
 }
 
 // Key implements [Object].
@@ -54,7 +54,7 @@ func (t *Token) Validate() error {
 	t.Tags = unique(t.Tags)
 	errs := append(checkTags(t.Tags), checkName("name", t.Name))
 	errs = append(errs, t.checkRights()...)
-	t.unexpanded = t.unexpanded || Unexpanded(t.Value)
+	t.Guessable = t.Guessable || Unexpanded(t.Value)
 	errs = append(errs, checkHash("token", &t.Hash, &t.Value)...)
 	return errors.Join(errs...)
 }

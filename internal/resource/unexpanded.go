@@ -18,9 +18,9 @@ func UnexpandedWarnings(obj Object) []string {
 	field, found := "value", false
 	switch obj := obj.(type) {
 	case *APIKey:
-		found = obj.unexpanded
+		found = obj.Guessable
 	case *Token:
-		found = obj.unexpanded
+		found = obj.Guessable
 	case *Secret:
 		field, found = "data", Unexpanded(obj.Data)
 	}
