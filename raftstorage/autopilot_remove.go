@@ -89,13 +89,13 @@ func (a *autopilot) serveTransfer(ctx context.Context, _ peer.Identity, in remov
 // handOver transfers leadership to the server with the given ID or name. An empty string selects a healthy
 // voter. handOver returns when the transfer completes or times out.
 func (a *autopilot) handOver(ctx context.Context, to string) error {
-	r := a.raftNow()
-	if r == nil {
+	m := a.running()
+	if m == nil {
 		return notLeader()
 	}
 	var future raft.Future
 	if to == "" {
-		future = a.running().transferToAny(ctx)
+		future = m.transferToAny(ctx)
 	} else {
 		server, err := a.findMember(a.servers(), to)
 		switch {
@@ -106,10 +106,10 @@ func (a *autopilot) handOver(ctx context.Context, to string) error {
 		case server.Suffrage != raft.Voter:
 			return resource.Errorf(resource.Conflict, "server %s is not a voter and cannot become leader", server.ID)
 		}
-		future = r.LeadershipTransferToServer(server.ID, server.Address)
+		future = m.raft.LeadershipTransferToServer(server.ID, server.Address)
 	}
 	done := make(chan error, 1)
-	go func() { done <- future.Error() }()
+	go func() { done <- m.result(future) }()
 	select {
 	case err := <-done:
 		if err != nil {

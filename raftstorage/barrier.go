@@ -78,7 +78,7 @@ func (m *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	}
 	committed := m.raft.CommitIndex()
 	verified := make(chan error, 1)
-	go func() { verified <- m.raft.VerifyLeader().Error() }()
+	go func() { verified <- m.result(m.raft.VerifyLeader()) }()
 	select {
 	case err := <-verified:
 		if err != nil {
@@ -128,7 +128,7 @@ func (m *raftNode) barrier(ctx context.Context) error {
 	if !m.unlessStopping(func() { future = m.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
 		return raft.ErrNotLeader
 	}
-	go func() { applied <- future.Error() }()
+	go func() { applied <- m.result(future) }()
 	select {
 	case err := <-applied:
 		return err

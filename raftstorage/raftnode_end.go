@@ -3,6 +3,7 @@ package raftstorage
 import (
 	"context"
 	"errors"
+	"reflect"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -26,7 +27,7 @@ func (m *raftNode) finish() {
 	answered := make(chan struct{})
 	go func() {
 		defer close(answered)
-		_ = m.raft.Barrier(finishTime).Error() // the barrier completes only after all pending entries
+		_ = m.result(m.raft.Barrier(finishTime)) // the barrier completes only after all pending entries
 	}()
 	for {
 		select {
@@ -44,6 +45,16 @@ func (m *raftNode) finish() {
 
 // finishTime is the timeout of raftNode.finish. Raft never completes proposals that are still queued when it stops.
 const finishTime = 5 * time.Second
+
+// result waits for a future, or until m has ended. Raft abandons the futures in its buffered channels when it stops, so
+// their Error method alone would block forever. Their field ShutdownCh prevents that, but raft leaves it nil, and their
+// types are unexported.
+func (m *raftNode) result(future raft.Future) error {
+	if shutdown := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); shutdown.CanSet() {
+		shutdown.Set(reflect.ValueOf(m.ended))
+	}
+	return future.Error()
+}
 
 // end stops raft and m's goroutines, waiting up to the shutdown timeout.
 func (m *raftNode) end() error {

@@ -87,7 +87,7 @@ func (m *raftNode) stepDown(ctx context.Context) error {
 	m.transferring.Store(true)
 	defer m.transferring.Store(false)
 	given := make(chan error, 1)
-	go func() { given <- m.transferToAny(ctx).Error() }() // bounded by the election timeout
+	go func() { given <- m.result(m.transferToAny(ctx)) }() // bounded by the election timeout
 	select {
 	case err := <-given:
 		return err

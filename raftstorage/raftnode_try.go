@@ -32,7 +32,7 @@ func (m *raftNode) try(ctx context.Context, entries [][]byte) (state.Outcome, er
 	go func() {
 		var a answer
 		for _, f := range futures {
-			if a.err = f.Error(); a.err != nil {
+			if a.err = m.result(f); a.err != nil {
 				break
 			}
 			a.outcome, _ = f.Response().(state.Outcome)
