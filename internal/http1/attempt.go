@@ -54,7 +54,7 @@ type Rewinder interface {
 }
 
 // Send is RoundTrip for a caller that decides on retries itself. It never repeats a request that an upstream may have
-// processed, and ignores the traces of the request's context.
+// processed, and ignores the traces of the request's context. The caller may modify the header once Send has returned.
 func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) {
 	if !t.able || !t.ordinary(req) {
 		return t.delegate(req, a)
@@ -105,6 +105,7 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 		GetConn: d.getConn, GotConn: d.gotConn, WroteHeaders: d.wroteHeaders, GotFirstResponseByte: d.gotByte, Got1xxResponse: a.Interim,
 		WroteRequest: func(info httptrace.WroteRequestInfo) { d.wroteRequest(ctx, info.Err) },
 	}))
+	out.Header = req.Header.Clone() // a goroutine of net/http may still read it after RoundTrip has returned
 	if a.Body != nil {
 		out.GetBody = d.rewind
 	}

@@ -40,3 +40,27 @@ func TestResponseAfterFailedWrite(t *testing.T) {
 		}
 	})
 }
+
+// retaining fails, and keeps the request, as the goroutine of an HTTP/2 stream does.
+type retaining struct{ req *http.Request }
+
+func (r *retaining) RoundTrip(req *http.Request) (*http.Response, error) {
+	r.req = req
+	return nil, io.ErrUnexpectedEOF
+}
+
+func TestHeaderMayBeModifiedAfterSend(t *testing.T) {
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://upstream.test", io.NopCloser(strings.NewReader("chunked")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Attempt", "1")
+	var other retaining
+	if _, err := http1.New(new(http.Transport), &other).Send(req, new(http1.Attempt)); err == nil { //nolint:bodyclose // there is none
+		t.Fatal("no error")
+	}
+	req.Header.Set("Attempt", "2")
+	if got := other.req.Header.Get("Attempt"); got != "1" {
+		t.Errorf("the first attempt has the header of attempt %q", got)
+	}
+}
