@@ -128,7 +128,7 @@ func TestReroutedBlame(t *testing.T) {
 }
 
 // An unrelated change of the same kind follows each cause.
-func TestBlameSkipsUnrelatedChanges(t *testing.T) {
+func TestBlameSkipsUnrelatedEdits(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
