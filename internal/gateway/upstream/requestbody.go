@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -29,6 +30,9 @@ type requestBody struct {
 	length int64         // negative if it is unknown
 	all    *atomic.Int64 // the bytes that all request bodies keep
 
+	// A read from src sets trailer, perhaps after its attempt has ended. So each attempt gets its own map.
+	trailer, announced http.Header
+
 	mu      sync.Mutex
 	changed sync.Cond
 	data    []byte // the last bytes that were read from src
@@ -39,6 +43,7 @@ type requestBody struct {
 	async   bool   // src is read on other goroutines, so that a reader can stop waiting
 	current *bodyReader
 	first   bodyReader
+	unset   http.Header // the trailers of the current attempt, until they are set
 }
 
 // newRequestBody returns nil for a request without a body.
@@ -46,7 +51,7 @@ func newRequestBody(r *http.Request, all *atomic.Int64) *requestBody {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil
 	}
-	b := &requestBody{src: r.Body, length: cmp.Or(r.ContentLength, -1), all: all}
+	b := &requestBody{src: r.Body, length: cmp.Or(r.ContentLength, -1), all: all, trailer: r.Trailer, announced: r.Trailer.Clone()}
 	b.changed.L = &b.mu
 	return b
 }
@@ -145,8 +150,22 @@ func (b *requestBody) attach(r *http.Request) (err error) {
 	if data, ok := b.whole(); ok && len(data) > 0 {
 		r.GetBody = b.Rewind
 	}
+	if r.Trailer = b.announced.Clone(); r.Trailer != nil {
+		b.mu.Lock()
+		b.unset = r.Trailer
+		b.mu.Unlock()
+	}
 	r.Body, err = b.Rewind()
 	return err
+}
+
+// setTrailers sets the trailers of the current attempt once, if src has ended. The caller holds mu.
+func (b *requestBody) setTrailers() {
+	if b.unset != nil && b.err == io.EOF { //nolint:errorlint // as above
+		clear(b.unset)
+		maps.Copy(b.unset, b.trailer)
+		b.unset = nil
+	}
 }
 
 // Rewind implements [http1.Rewinder].
@@ -157,6 +176,7 @@ func (b *requestBody) Rewind() (io.ReadCloser, error) {
 	case b.keep < 0, !rewinds && b.first.body != nil: // the first reader gets what a failed buffer holds, and its error
 		return nil, errBodyConsumed
 	case b.err == io.EOF && b.total > 0: //nolint:errorlint // as above
+		b.setTrailers()
 		return io.NopCloser(bytes.NewReader(b.data)), nil // which transports send together with the header
 	case b.first.body == nil:
 		b.first.body, b.current = b, &b.first
@@ -219,6 +239,7 @@ func (r *bodyReader) Read(p []byte) (n int, err error) {
 		case r.offset < b.total:
 			n = copy(p, b.data[int64(len(b.data))-(b.total-r.offset):])
 		case b.err != nil:
+			b.setTrailers()
 			return 0, b.err
 		case b.reading:
 			b.changed.Wait()
@@ -238,6 +259,7 @@ func (r *bodyReader) Read(p []byte) (n int, err error) {
 		}
 	}
 	if r.offset += int64(n); r.offset == b.total {
+		b.setTrailers()
 		err = b.err
 	}
 	return n, err

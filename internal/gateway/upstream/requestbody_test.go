@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/http1"
@@ -40,6 +41,38 @@ func TestBodyOfHTTP3Get(t *testing.T) {
 		err := f.pools.NewExchange(t.Context(), Request{Service: f.service, Attempts: new(Attempts)}).Forward(httptest.NewRecorder(), r, got)
 		if err != nil || got.String() != want {
 			t.Errorf("got %.20q, %v; want %.20q", got.String(), err, want)
+		}
+	}
+}
+
+// A read that outlives its attempt sets the trailers of the source while the next attempt iterates over its own.
+func TestTrailersChangeOnlyAtTheEndOfTheirAttempt(t *testing.T) {
+	for _, resend := range []string{"none", "by the transport", "by the exchange"} {
+		for _, buffered := range []bool{false, true} {
+			src := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", io.MultiReader(strings.NewReader("body")))
+			src.Trailer = http.Header{"Sum": nil}
+			b, out := newRequestBody(src, new(atomic.Int64)), *src
+			b.Record()
+			err := b.attach(&out)
+			if src.Trailer.Set("Sum", "1"); err != nil || fmt.Sprint(out.Trailer) != "map[Sum:[]]" {
+				t.Fatalf("before the end of the body: trailers %v, %v", out.Trailer, err)
+			}
+			if buffered {
+				b.buffer(maxRecorded)
+			}
+			switch resend {
+			case "by the transport":
+				out.Body, err = b.Rewind()
+			case "by the exchange":
+				out = *src
+				err = b.attach(&out)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if body, err := io.ReadAll(out.Body); string(body) != "body" || out.Trailer.Get("Sum") != "1" {
+				t.Errorf("resend %s, buffered %t: got %q, trailers %v, %v", resend, buffered, body, out.Trailer, err)
+			}
 		}
 	}
 }
