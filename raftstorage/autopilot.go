@@ -190,11 +190,11 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	defer a.changing.Unlock()
 	server, ok := findServer(a.servers(), next)
 	asked, _ := findServer(servers, next)
-	r := a.raftNow()
-	if !ok || r == nil || server != asked || server.Suffrage == raft.Voter {
+	m := a.running()
+	if !ok || m == nil || server != asked || server.Suffrage == raft.Voter {
 		return nil // the server was changed or removed during the reachability check
 	}
-	if err := r.AddVoter(server.ID, server.Address, 0, a.timing.change).Error(); err != nil {
+	if err := m.result(m.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
 		return changeError("promote server "+next, err)
 	}
 	a.log().Info("server promoted to voter", zap.String("server", next), zap.String("address", string(server.Address)))
@@ -215,11 +215,11 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 	if id == string(a.id()) {
 		return a.handOver(ctx, "")
 	}
-	r := a.raftNow()
-	if r == nil {
+	m := a.running()
+	if m == nil {
 		return nil
 	}
-	if err := r.DemoteVoter(raft.ServerID(id), 0, a.timing.change).Error(); err != nil {
+	if err := m.result(m.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("demote server "+id, err)
 	}
 	a.log().Info("server demoted to non-voter", zap.String("server", id))

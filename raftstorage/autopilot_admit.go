@@ -87,11 +87,11 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 			return err
 		}
 	}
-	m := a.raftNow()
+	m := a.running()
 	if m == nil {
 		return notLeader()
 	}
-	if err := m.AddNonvoter(raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), 0, a.timing.change).Error(); err != nil {
+	if err := m.result(m.raft.AddNonvoter(raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), 0, a.timing.change)); err != nil {
 		return changeError("add server "+joiner.ID, err)
 	}
 	a.log().Info("server joined the cluster", zap.String("server", joiner.ID), zap.String("name", joiner.Name), zap.String("address", joiner.Address))
@@ -100,11 +100,11 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 
 // expel removes a server from the configuration and deletes its record. The caller holds a.changing.
 func (a *autopilot) expel(ctx context.Context, id string) error {
-	r := a.raftNow()
-	if r == nil {
+	m := a.running()
+	if m == nil {
 		return notLeader()
 	}
-	if err := r.RemoveServer(raft.ServerID(id), 0, a.timing.change).Error(); err != nil {
+	if err := m.result(m.raft.RemoveServer(raft.ServerID(id), 0, a.timing.change)); err != nil {
 		return changeError("remove server "+id, err)
 	}
 	return a.forget(ctx, id)

@@ -134,17 +134,17 @@ const placeholder = ".invalid:1"
 
 // writeAddress changes the address of a server in the configuration.
 func (a *autopilot) writeAddress(server raft.Server, address string) error {
-	r := a.raftNow()
-	if r == nil {
+	m := a.running()
+	if m == nil {
 		return errors.New("this node is being restarted")
 	}
 	var future raft.Future
 	if server.Suffrage == raft.Voter {
-		future = r.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
+		future = m.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
 	} else {
-		future = r.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
+		future = m.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
 	}
-	if err := future.Error(); err != nil {
+	if err := m.result(future); err != nil {
 		return fmt.Errorf("new address of server %s: %w", server.ID, err)
 	}
 	a.log().Info("a server has a new address", zap.String("server", string(server.ID)), zap.String("address", address))

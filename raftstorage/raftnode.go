@@ -37,6 +37,9 @@ type raftNode struct {
 	ended   chan struct{} // closed when raft and all goroutines have exited
 	endOnce sync.Once
 
+	stopped  chan struct{} // closed when raft has exited
+	stopOnce sync.Once
+
 	ready        chan struct{} // closed once this node, as leader, has first applied its whole log
 	readyOnce    sync.Once
 	led          atomic.Bool               // this node has been leader, so it no longer needs the short startup timeouts
@@ -60,6 +63,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 		return nil, err
 	}
 	m := &raftNode{s: s, address: raft.ServerAddress(p.address), port: p.port, networked: c != nil, ready: make(chan struct{}), ended: make(chan struct{})}
+	m.stopped = make(chan struct{})
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.retrying = s.newRetryingStore(m.ctx.Done())
 	m.logs = disk.NewLogCache(m.retrying)

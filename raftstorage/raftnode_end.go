@@ -46,12 +46,12 @@ func (m *raftNode) finish() {
 // finishTime is the timeout of raftNode.finish. Raft never completes proposals that are still queued when it stops.
 const finishTime = 5 * time.Second
 
-// result waits for a future, or until m has ended. Raft abandons the futures in its buffered channels when it stops, so
+// result waits for a future, or until raft exits. Raft abandons the futures in its buffered channels when it stops, so
 // their Error method alone would block forever. Their field ShutdownCh prevents that, but raft leaves it nil, and their
 // types are unexported.
 func (m *raftNode) result(future raft.Future) error {
 	if shutdown := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); shutdown.CanSet() {
-		shutdown.Set(reflect.ValueOf(m.ended))
+		shutdown.Set(reflect.ValueOf(m.stopped))
 	}
 	return future.Error()
 }
@@ -74,6 +74,7 @@ func (m *raftNode) end() error {
 		} else if t, ok := m.transport.(raft.WithClose); ok {
 			err = t.Close()
 		}
+		m.stopOnce.Do(func() { close(m.stopped) })
 		m.wg.Wait()
 		m.endOnce.Do(func() { close(m.ended) })
 		done <- err

@@ -73,7 +73,7 @@ func (m *raftNode) correctAddress(context.Context) error {
 	}
 	for _, server := range m.servers() {
 		if server.ID == m.s.id() && server.Suffrage == raft.Voter && server.Address != m.address {
-			return m.raft.AddVoter(server.ID, m.address, 0, m.s.cfg.timing.propose).Error()
+			return m.result(m.raft.AddVoter(server.ID, m.address, 0, m.s.cfg.timing.propose))
 		}
 	}
 	return nil
