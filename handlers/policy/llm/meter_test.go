@@ -238,6 +238,17 @@ func TestLargeResponses(t *testing.T) {
 	}
 }
 
+func TestMislabeledStreamWithByteOrderMark(t *testing.T) {
+	r, _ := generate(t, "/v1/chat/completions", true, 1)
+	_, want := r.pass(true, r.body)
+	r.media, r.body = plainJSON, append([]byte("\uFEFF"), r.body...)
+	for at := range 5 {
+		if _, got := r.pass(true, r.body[:at], r.body[at:]); got != want {
+			t.Errorf("split after %d: %+v, want %+v", at, got, want)
+		}
+	}
+}
+
 func FuzzMeter(f *testing.F) {
 	for _, path := range []string{"/v1/chat/completions", "/v1/responses", "/v1/messages"} {
 		for _, stream := range []bool{false, true} {

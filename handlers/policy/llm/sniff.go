@@ -15,9 +15,9 @@ type sniffer struct {
 
 // Write implements [io.Writer].
 func (s *sniffer) Write(p []byte) (int, error) {
-	if start := skipSpace(p); !s.decided && len(start) > 0 {
+	if start := skipPreamble(p); !s.decided && len(start) > 0 {
 		s.decided, s.isEvents = true, strings.ContainsRune(":deir", rune(start[0])) // a comment, data, event, id or retry
-		// Leading white space is passed on and not counted, whether or not it came in an earlier write.
+		// The preamble is passed on and not counted, whether or not it came in an earlier write.
 		if s.isEvents {
 			s.events.counts.estimate = 0
 			err := s.events.send(p[:len(p)-len(start)], nil)
@@ -30,6 +30,14 @@ func (s *sniffer) Write(p []byte) (int, error) {
 	}
 	n, err := s.other.Write(p)
 	return n, s.events.send(p, err)
+}
+
+// skipPreamble skips white space and the bytes of a byte order mark, which may be split between writes.
+func skipPreamble(p []byte) []byte {
+	for len(p) > 0 && strings.IndexByte(" \t\r\n\uFEFF", p[0]) >= 0 {
+		p = p[1:]
+	}
+	return p
 }
 
 // Close implements [io.Closer].
