@@ -98,6 +98,9 @@ func (c *converter) passwordHash(u *consumer, o *object) string {
 		c.fail(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords)
 		return ""
 	}
+	if resource.Unexpanded(password) {
+		c.report(Differs, o.start, "a password of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it", u.name)
+	}
 	i := slices.IndexFunc(c.passwordHashes[name], func(hash string) bool {
 		cost, _ := bcrypt.Cost([]byte(hash))
 		return cost == bcrypt.DefaultCost && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil

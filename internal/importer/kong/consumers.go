@@ -121,7 +121,7 @@ func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines ma
 		k := &resource.APIKey{Name: c.name("key", u.name), Namespace: c.Namespace, Consumer: u.name, Hash: hash}
 		if c.add(o.start, k); err == nil {
 			c.sources[k.Key()] = key.variable
-		} else if len(key.text) < 16 {
+		} else if len(key.text) < 16 && !resource.Unexpanded(key.text) {
 			c.report(Differs, o.start, "a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it", u.name)
 		}
 		if resource.Unexpanded(key.text) {
