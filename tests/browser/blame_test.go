@@ -185,3 +185,27 @@ func TestUnroutedBlame(t *testing.T) {
 		v.see(".inspector .changes li:first-child", change)
 	}
 }
+
+// A row of the ranking works as soon as it appears, even if the charts and the history load later.
+func TestBlameWhileLoading(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	put(t, c, "route/default/keyed", `{"paths": ["/keyed"], "use": [{"key-auth": {}}]}`)
+	send(t, c, 5, "/keyed", "", http.StatusUnauthorized)
+	p := openConsole(t, b, c.Site)
+	p.see(".ranking.routes button", "keyed")
+	p.run(`{
+		const send = fetch, row = () => document.querySelector(".ranking.routes button");
+		globalThis.fetch = async (url, options) => {
+			if (url.pathname.endsWith("/stats")) await new Promise((go) => setTimeout(go, 300));
+			return send(url, options);
+		};
+		document.querySelector(".rankings").remove();
+		new MutationObserver((_, observer) => row() && (observer.disconnect(), row().click()))
+			.observe(document.body, { childList: true, subtree: true });
+		"";
+	}`)
+	p.show("#/overview/15m")
+	p.see(".inspector .changes li:first-child", "created route default/keyed")
+}

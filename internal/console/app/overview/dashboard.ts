@@ -135,11 +135,13 @@ export class Dashboard {
     const signal = AbortSignal.any([this.closed.signal, this.loading.signal]);
     const fixed = parsePeriod(this.range),
       range = fixed ? periodQuery(fixed) : { since: this.range };
+    const charts = this.loadCharts({ ...range, step: fixed ? stepFor(fixed) : steps.get(this.range) }, signal);
     const results = await Promise.allSettled([
-      this.loadCharts({ ...range, step: fixed ? stepFor(fixed) : steps.get(this.range) }, signal),
+      charts,
       ...(this.subject.route || this.subject.service ? [] : (["routes", "services"] as const)).map(async (kind) => {
         const response = await stats<Ranking>(kind, { ...range, limit: String(rankingSize) }, signal);
-        this[kind].draw(response);
+        await Promise.allSettled([charts]); // a row opens the inspector, which needs their period and the changes
+        if (!signal.aborted) this[kind].draw(response);
         return response.missing;
       }),
       ...this.watchlists.map((w) => w.load(signal)),
