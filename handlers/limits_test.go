@@ -395,3 +395,15 @@ func TestReservedBudget(t *testing.T) {
 		}
 	})
 }
+
+func TestRetryAfterCoversLimitsAfterLLM(t *testing.T) {
+	g := compileLimits(t, changetest.New(t), nil, []byte(`[{"rate-limit": {"limit": 1, "window": "1m"}}, {"llm": {}},
+		{"rate-limit": {"limit": 50, "window": "day", "count": "tokens"}}]`), nil)
+	synctest.Test(t, func(t *testing.T) {
+		p, r := testPolicies(t), modelRequest{route: "a", id: "1", cost: 50}
+		p.Limiter = ratelimit.New()
+		if first, second := sendLimited(t, p, g, r), sendLimited(t, p, g, r); first != 0 || second != 24*time.Hour {
+			t.Errorf("Retry-After is %s and then %s, want 0 and a day", first, second)
+		}
+	})
+}

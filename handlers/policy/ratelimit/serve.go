@@ -88,7 +88,7 @@ func (l *RateLimit) decideAgain(r *http.Request, claim *ratelimit.Claim, at plac
 // RetryAfter implements [policy.Throttler].
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	at, who, rule := l.read(r)
-	if l.countsTokens() && !request.StateOf(r).ServedBy(at.service()) {
+	if state := request.StateOf(r); l.countsTokens() && (!state.ServedBy(at.service()) || at.service() != "" && skippedLLM(state)) {
 		return 0
 	}
 	claim, key := l.claim(at, who, rule)

@@ -49,6 +49,12 @@ func (p place) service() string {
 	return ""
 }
 
+// skippedLLM reports whether a request was rejected before an earlier llm step, which might choose another service.
+func skippedLLM(state *request.State) bool {
+	return state.Extra().Admitted == nil &&
+		slices.ContainsFunc(state.Chain.Source.Steps[:state.Index], func(s resource.Step) bool { return s.Policy == "llm" })
+}
+
 // serveTokens admits a request while the count is below the limit. The policy llm reserves tokens after the last step, and
 // [policy.Env.ReportUsage] charges them.
 func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
