@@ -141,6 +141,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v := visit(t)
 		v.clickSpike("tone-throttled")
 		v.clickOn(".inspector a", "List the requests")
+		v.press(".live .choice label", "4xx") // only the rows near the viewport exist
 		v.see(".live .row", "globex")
 	})
 	t.Run("a reader cannot revert", func(t *testing.T) {
