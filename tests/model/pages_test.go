@@ -386,6 +386,8 @@ func (m *upstreamModel) knownLimit(w wire, got, plain reply) string {
 		switch {
 		case owner == nil && !plain.through && (!s.deny || !served.public) && (served.pattern == "" || !hiddenDots.MatchString(w.path)):
 			return "a reading without a route" // or /npm/@scope%2Fname would need a second route
+		case owner == nil && w.method != got.page.method && slices.ContainsFunc(s.routes, siteRoute.neverMatches):
+			return "a route that never matches" // as a precaution, its steps check what falls through and meets its condition
 		case s.upstream.loose && got.page.path == "/admin" && served.pattern == "/admin/*" && (owner == nil || owner.pattern != "/admin" || owner.host != served.host):
 			return "a more specific route for /admin/ stays reachable"
 		}

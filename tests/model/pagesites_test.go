@@ -131,6 +131,11 @@ type siteRoute struct {
 	tenancy               string // how it makes a response for the tenant
 }
 
+// neverMatches reports whether the condition of a route excludes its only method.
+func (r siteRoute) neverMatches() bool {
+	return r.method == http.MethodPost && r.when != nil && r.when.source == `method('GET')`
+}
+
 // site is the configuration of a namespace whose routes all lead to one upstream.
 type site struct {
 	upstream                   pageServer
