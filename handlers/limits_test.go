@@ -407,3 +407,15 @@ func TestRetryAfterCoversLimitsAfterLLM(t *testing.T) {
 		}
 	})
 }
+
+func TestRetryAfterCoversBurstOnSharedCounter(t *testing.T) {
+	g := compileLimits(t, changetest.New(t), nil, []byte(`[{"rate-limit": {"limit": 60, "window": "1m", "burst": 1}},
+		{"rate-limit": {"limit": 6, "window": "1m", "burst": 1}}]`), nil)
+	synctest.Test(t, func(t *testing.T) {
+		p, r := testPolicies(t), modelRequest{route: "a", id: "1"}
+		p.Limiter = ratelimit.New()
+		if first, second := sendLimited(t, p, g, r), sendLimited(t, p, g, r); first != 0 || second != 10*time.Second {
+			t.Errorf("Retry-After is %s and then %s, want 0 and 10s", first, second)
+		}
+	})
+}

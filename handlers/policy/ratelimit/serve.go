@@ -74,6 +74,9 @@ func (l *RateLimit) decideAgain(r *http.Request, claim *ratelimit.Claim, at plac
 	}
 	claim.Mode = ratelimit.Counted
 	d := rehearsal.Decide(r.Context(), l.env.Limiter, claim)
+	if !d.Pass {
+		d.More = max(d.More, l.burstWait(r, claim, at, who))
+	}
 	if !d.Pass || l.Burst == 0 {
 		return d
 	}
@@ -95,7 +98,21 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	if claim.Mode = l.peekMode(); request.StateOf(r).Counted.Has(key) && !l.byPosition() {
 		claim.Mode = ratelimit.Counted
 	}
+	wait := l.burstWait(r, &claim, at, who)
 	if d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim); !d.Pass {
+		return max(wait, d.More)
+	}
+	return wait
+}
+
+// burstWait returns the wait for the step's own bucket, which is in use only if an earlier step has the same counter.
+func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, at place, who client) time.Duration {
+	if l.Burst == 0 {
+		return 0
+	}
+	claim := l.burstClaim(shared, at, who)
+	claim.Mode = ratelimit.Peek
+	if d := rehearsal.Decide(r.Context(), l.env.Limiter, claim); !d.Pass {
 		return d.More
 	}
 	return 0
