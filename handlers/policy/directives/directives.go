@@ -3,6 +3,7 @@ package directives
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -138,13 +139,17 @@ func adapt(text string) (*caddyhttp.Subroute, error) {
 	for _, server := range adapted.Apps["http"].Servers {
 		if len(server.Routes) == 1 && len(server.Routes[0].Handle) == 1 {
 			handler := new(caddyhttp.Subroute)
-			return handler, json.Unmarshal(server.Routes[0].Handle[0], handler)
+			// Caddy runs one route of each group in a request, and every step and the site would have a group0.
+			routes := groups.ReplaceAll(server.Routes[0].Handle[0], []byte("${1}"+rand.Text()+"${2}"))
+			return handler, json.Unmarshal(routes, handler)
 		}
 	}
 	return nil, errors.New("there are no directives")
 }
 
 var (
+	// groups matches the name that the adapter gives to mutually exclusive routes, such as rewrites.
+	groups = regexp.MustCompile(`(\{"group":")(group\d+","handle":\[)`)
 	// places matches locations in the adapter's errors: the innermost block comes first.
 	places = regexp.MustCompile(`Caddyfile:\d+`)
 	// redirWithoutTarget matches a redir whose only argument Caddy takes for a matcher.
@@ -163,6 +168,12 @@ func atLine(text string, line int, err error) error {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	for i := range l.handler.Routes { // equal steps share a handler, which may have run for this request before
+		if group := l.handler.Routes[i].Group; group != "" {
+			done, _ := r.Context().Value(caddy.CtxKey("route_group")).(map[string]struct{})
+			delete(done, group)
+		}
+	}
 	if l.readsUser { // Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name
 		r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(func(key string) (any, bool) { return "", strings.HasPrefix(key, "http.auth.user.") })
 	}
