@@ -69,6 +69,7 @@ func (f flow) statement(depth int) string {
 	}
 	choices := []string{
 		"try BLOCK finally BLOCK", "try BLOCK finally BLOCK", "try BLOCK catch (e) { log(e); BLOCK }",
+		"try { try BLOCK finally { fail(NUMBER) } } catch {}", // cancels a return
 		loop + " (const x of ITERATOR) { log(x); BLOCK " + f.pick("", "break") + " }",
 	}
 	if f.generator {

@@ -144,6 +144,7 @@ func (b *bundler) compileScript(out *bundleOutput) (*Script, error) {
 	keepNames(ast, src)
 	correctNewTarget(ast, src)
 	correctAsyncGenerators(ast, src)
+	correctFinally(ast, src)
 	outer, _, err := bundleFunctions(ast)
 	if err != nil {
 		return nil, err

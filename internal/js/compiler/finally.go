@@ -1,0 +1,98 @@
+package compiler
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dop251/goja/ast"
+	jstoken "github.com/dop251/goja/token"
+	"github.com/dop251/goja/unistring"
+)
+
+// correctFinally works around a goja bug. A call has one register for the value that it returns after its finally
+// blocks, so a return in such a block replaces the value even if an exception or a break then cancels that return.
+// Where this can happen, the value is kept in a variable too. code is the text of the program.
+func correctFinally(program *ast.Program, code string) {
+	if !strings.Contains(code, "finally") {
+		return
+	}
+	saved := map[*ast.TryStatement]*ast.Identifier{}
+	eachReturn(program, func(_ *ast.ReturnStatement, around []tryBlock) {
+		for i, b := range around {
+			if i < len(around)-1 && b.block == b.try.Finally && saved[b.try] == nil {
+				saved[b.try] = &ast.Identifier{Idx: b.block.RightBrace, Name: unistring.String(fmt.Sprint("result ", len(saved)))}
+			}
+		}
+	})
+	if len(saved) == 0 {
+		return
+	}
+	block := func(at ast.Node, list ...ast.Statement) *ast.BlockStatement {
+		return &ast.BlockStatement{LeftBrace: at.Idx0(), List: list, RightBrace: at.Idx0()}
+	}
+	for try, v := range saved { // "v: try { return v } finally { break v }" does nothing but set the register
+		try.Finally.List = append(try.Finally.List, &ast.LabelledStatement{Label: v, Statement: &ast.TryStatement{
+			Try:     v.Idx,
+			Body:    block(v, &ast.ReturnStatement{Return: v.Idx, Argument: v}),
+			Finally: block(v, &ast.BranchStatement{Idx: v.Idx, Token: jstoken.BREAK, Label: v}),
+		}})
+	}
+	eachReturn(program, func(n *ast.ReturnStatement, around []tryBlock) {
+		for _, b := range around {
+			if v := saved[b.try]; v != nil && b.block != b.try.Finally {
+				values := []ast.Expression{&ast.UnaryExpression{Operator: jstoken.VOID, Idx: n.Return, Operand: v}}
+				if n.Argument != nil { // in a sequence, an anonymous function does not get the variable's name
+					values = append(values, n.Argument)
+				}
+				n.Argument = &ast.AssignExpression{Operator: jstoken.ASSIGN, Left: v, Right: &ast.SequenceExpression{Sequence: values}}
+			}
+		}
+	})
+	for try, v := range saved { // "try { let v; … } finally {}" declares the variable without a change to the parent node
+		inner, let := *try, &ast.LexicalDeclaration{Idx: try.Try, Token: jstoken.LET, List: []*ast.Binding{{Target: v}}}
+		*try = ast.TryStatement{Try: try.Try, Body: block(try, let, &inner), Finally: block(v)}
+	}
+}
+
+// tryBlock is one of the blocks of a try statement, or the body of a function if try is nil.
+type tryBlock struct {
+	block *ast.BlockStatement
+	try   *ast.TryStatement
+}
+
+// eachReturn calls f with every return statement and the blocks that enclose it in its function, outermost first.
+func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) {
+	owners := map[ast.Node]*ast.TryStatement{}
+	var open []tryBlock
+	enclosing := func(n ast.Node) []tryBlock {
+		for len(open) > 0 && !spanOf(open[len(open)-1].block).has(n.Idx0()) {
+			open = open[:len(open)-1]
+		}
+		return open
+	}
+	walk(program, func(node any) {
+		switch n := node.(type) {
+		case *ast.FunctionLiteral:
+			owners[n.Body] = nil
+		case *ast.ArrowFunctionLiteral:
+			owners[n.Body] = nil
+		case *ast.TryStatement:
+			owners[n.Body], owners[n.Finally] = n, n
+			if n.Catch != nil {
+				owners[n.Catch.Body] = n
+			}
+		case *ast.BlockStatement:
+			if try, ok := owners[n]; ok {
+				open = append(enclosing(n), tryBlock{n, try})
+			}
+		case *ast.ReturnStatement:
+			for i, b := range slices.Backward(enclosing(n)) {
+				if b.try == nil {
+					f(n, open[i+1:])
+					return
+				}
+			}
+		}
+	})
+}
