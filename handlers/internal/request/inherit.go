@@ -14,6 +14,14 @@ import (
 // routeGroupsKey is the context key of the mutually exclusive routes, such as handle blocks, that have matched.
 const routeGroupsKey = caddy.CtxKey("route_group")
 
+// ResetRouteGroups lets the routes of the named groups match the request again.
+func ResetRouteGroups(r *http.Request, names []string) {
+	for _, name := range names {
+		matched, _ := r.Context().Value(routeGroupsKey).(map[string]struct{})
+		delete(matched, name)
+	}
+}
+
 // inherit gives a newly prepared request what earlier handlers have recorded about the client's.
 func inherit(r, client *http.Request) {
 	from, ctx := client.Context(), r.Context()

@@ -33,6 +33,7 @@ type Handler struct {
 	text    string
 	allowed Allowlist
 	handler *caddyhttp.Subroute
+	groups  []string
 	cancel  context.CancelFunc
 
 	readsUser bool
@@ -54,8 +55,12 @@ func (l *Handler) Provision(ctx caddy.Context) error {
 	if _, err := l.allowed.check(l.text); err != nil {
 		return err
 	}
-	var err error
-	if l.handler, err = adapt(l.text); err != nil {
+	config, err := adapt(l.text)
+	if err != nil {
+		return err
+	}
+	config, l.groups = renameGroups(config)
+	if err := json.Unmarshal(config, &l.handler); err != nil {
 		return err
 	}
 	ctx.Context = context.WithoutCancel(ctx.Context) // requests may outlive their configuration
@@ -97,8 +102,18 @@ func (l *Handler) AdjustTraits(t *policy.Traits) {
 	}
 }
 
-// adapt has Caddy's adapter read lines.
-func adapt(text string) (*caddyhttp.Subroute, error) {
+// renameGroups gives the route groups in config unique names, which it also returns. Caddy runs one route of each group
+// in a request, and every step and the site would have a group0.
+func renameGroups(config []byte) (renamed []byte, names []string) {
+	prefix := rand.Text()
+	for _, found := range groups.FindAllSubmatch(config, -1) {
+		names = append(names, prefix+string(found[2]))
+	}
+	return groups.ReplaceAll(config, []byte("${1}"+prefix+"${2}${3}")), slices.Compact(names)
+}
+
+// adapt converts directives to the JSON of a subroute.
+func adapt(text string) ([]byte, error) {
 	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte("http:// {\nroute {\n"+text+"\n}\n}"), nil)
 	if err != nil {
 		line := 0
@@ -138,10 +153,7 @@ func adapt(text string) (*caddyhttp.Subroute, error) {
 	}
 	for _, server := range adapted.Apps["http"].Servers {
 		if len(server.Routes) == 1 && len(server.Routes[0].Handle) == 1 {
-			handler := new(caddyhttp.Subroute)
-			// Caddy runs one route of each group in a request, and every step and the site would have a group0.
-			routes := groups.ReplaceAll(server.Routes[0].Handle[0], []byte("${1}"+rand.Text()+"${2}"))
-			return handler, json.Unmarshal(routes, handler)
+			return server.Routes[0].Handle[0], nil
 		}
 	}
 	return nil, errors.New("there are no directives")
@@ -149,7 +161,7 @@ func adapt(text string) (*caddyhttp.Subroute, error) {
 
 var (
 	// groups matches the name that the adapter gives to mutually exclusive routes, such as rewrites.
-	groups = regexp.MustCompile(`(\{"group":")(group\d+","handle":\[)`)
+	groups = regexp.MustCompile(`(\{"group":")(group\d+)(","handle":\[)`)
 	// places matches locations in the adapter's errors: the innermost block comes first.
 	places = regexp.MustCompile(`Caddyfile:\d+`)
 	// redirWithoutTarget matches a redir whose only argument Caddy takes for a matcher.
@@ -168,13 +180,8 @@ func atLine(text string, line int, err error) error {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	for i := range l.handler.Routes { // equal steps share a handler, which may have run for this request before
-		if group := l.handler.Routes[i].Group; group != "" {
-			done, _ := r.Context().Value(caddy.CtxKey("route_group")).(map[string]struct{})
-			delete(done, group)
-		}
-	}
-	if l.readsUser { // Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name
+	request.ResetRouteGroups(r, l.groups) // equal steps share a handler, which may have run for this request before
+	if l.readsUser {                      // Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name
 		r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(func(key string) (any, bool) { return "", strings.HasPrefix(key, "http.auth.user.") })
 	}
 	body := r.Body
