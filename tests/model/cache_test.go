@@ -182,7 +182,7 @@ func (c *testCase) checkTransparent(t *rapid.T, r request, id string, got outcom
 	if isHit(got) {
 		c.seen["transparent hit"]++
 		// A hit reaches neither the upstream nor the limits after the cache, so it must not have their quotas.
-		reached := c.limitsBeforeCache(r, len(gotHeader["Ratelimit"]))
+		reached := c.limitsBeforeCache(c.sent[id], len(gotHeader["Ratelimit"]))
 		for _, name := range []string{"Ratelimit", "Ratelimit-Policy"} {
 			steps := slices.DeleteFunc(wantHeader[name], func(value string) bool { return value == `"upstream"` })
 			if wantHeader[name] = steps[:min(reached, len(steps))]; len(wantHeader[name]) == 0 {
@@ -198,9 +198,10 @@ func (c *testCase) checkTransparent(t *rapid.T, r request, id string, got outcom
 }
 
 // limitsBeforeCache returns the number of limits that a request passes before a cache. Of several, it prefers observed.
-func (c *testCase) limitsBeforeCache(r request, observed int) (first int) {
+func (c *testCase) limitsBeforeCache(s sent, observed int) (first int) {
+	r := s.request
 	route := c.config.routeOf(r)
-	if route == nil || r.sent() != r.path || r.method == http.MethodHead { // the model does not predict the route
+	if route == nil || !s.exact || r.sent() != r.path { // the model does not predict the steps
 		return observed
 	}
 	v, _ := c.config.evaluate(r, route, visit{}, false)
