@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -142,6 +143,15 @@ func (s *script) command() Command {
 	cmd.ID[7], cmd.ID[8] = byte(s.ids), byte(s.ids>>8)
 	for range 1 + s.rnd.IntN(4) {
 		cmd.Ops = append(cmd.Ops, s.op())
+	}
+	// An increment keeps the fingerprint in the data, so checkDocuments cannot see that its result was validated against
+	// another one. That needs a command with two versions of the collection.
+	for i, op := range cmd.Ops {
+		for target, fingerprint := range op.Against {
+			if slices.ContainsFunc(cmd.Ops, func(o Op) bool { return o.Key == target || o.Key == op.Key && o.Against[target] != fingerprint }) {
+				cmd.Ops[i].Increment = nil
+			}
+		}
 	}
 	if s.rnd.IntN(20) == 0 {
 		cmd.ClusterID, cmd.ReplaceID = "c"+s.name(), true
