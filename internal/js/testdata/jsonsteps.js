@@ -28,8 +28,7 @@
 		get: (o, k) => o[k],
 		getIndex: (o, k) => o[k.length % 3],
 		set: (o, k, v) => (o[k] = v),
-		// goja validates a value for a read-only length and throws. A lazy array ignores it, as specified.
-		setSloppy: (o, k, v) => (k === "length" && Object.getOwnPropertyDescriptor(o, k)?.writable === false) || sloppy.set(o, k, v),
+		setSloppy: sloppy.set,
 		setIndex: (o, k, v) => (o[k.length] = v),
 		setLength: (o, k) => (o.length = k.length % 4),
 		has: (o, k) => k in o,
@@ -114,7 +113,10 @@
 			v = typeof v === "function" ? v() : v;
 			// A cycle through a proxy has an error of its own.
 			if (key === "__proto__" && Object(v) === v) v = {};
-			return attempt(() => steps[name](walk(root, path), key, v, root));
+			const o = walk(root, path);
+			// goja validates a value for a read-only length and throws a RangeError. A lazy array does not, as specified.
+			if (key === "length" && name.startsWith("set") && Object.getOwnPropertyDescriptor(o, key)?.writable === false) v = 1;
+			return attempt(() => steps[name](o, key, v, root));
 		},
 		finish: root => [attempt(() => write(root)), attempt(() => JSON.stringify(root)), dump(root, new Set())].join("\n"),
 	};
