@@ -135,6 +135,9 @@ func (c *comparison) failing(l limits) bool {
 // rejectsFinally decides when no more requests will be awaited. A burst from which the canary has not recovered counts.
 func (c *comparison) rejectsFinally(l limits) bool {
 	p := c.totals(l)
+	if p[canary].failed == p[canary].n && c.all[canary].n >= Enough { // only the baseline has succeeded outside bursts
+		p[canary] = c.all[canary]
+	}
 	return p[canary].failed >= finalFailures && p.differs(alphaFinal/l.tests) && p.excess(l.margin) > 2 || c.failing(l)
 }
 

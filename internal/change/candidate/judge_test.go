@@ -179,3 +179,18 @@ func TestReportIsBounded(t *testing.T) {
 		t.Errorf("%d points with %+v, and the routes %+v", n, sum, report.Routes)
 	}
 }
+
+// Successes of the baseline alone do not show that the canary has recovered from a burst.
+func TestCanaryWithoutSuccessIsAborted(t *testing.T) {
+	r := newRun(1, time.Minute, 1)
+	state, _ := r.play(1000, func(second int) {
+		if second >= 20 && second < 25 {
+			r.send("r", true, 5, 5, 500)
+		} else {
+			r.send("r", false, 5, 0, 0)
+		}
+	})
+	if state != Aborted {
+		t.Errorf("got %s, although all of its requests failed", state)
+	}
+}
