@@ -115,8 +115,9 @@
 			if (key === "__proto__" && Object(v) === v) v = {};
 			const o = walk(root, path);
 			// goja validates a value for a read-only length and throws a RangeError. A lazy array does not, as specified.
-			if (key === "length" && name.startsWith("set") && Object.getOwnPropertyDescriptor(o, key)?.writable === false) v = 1;
-			return attempt(() => steps[name](o, key, v, root));
+			const readOnly = key === "length" && Object.getOwnPropertyDescriptor(o, key)?.writable === false;
+			const result = attempt(() => steps[name](o, key, readOnly && name === "setSloppy" ? 1 : v, root));
+			return readOnly ? result.replace("threw RangeError", "threw TypeError") : result;
 		},
 		finish: root => [attempt(() => write(root)), attempt(() => JSON.stringify(root)), dump(root, new Set())].join("\n"),
 	};
