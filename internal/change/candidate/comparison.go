@@ -16,6 +16,7 @@ type comparison struct {
 	all        pair
 	seconds    [2]int // with requests
 	alone      bool   // whether the canary has had requests in a second in which the baseline had none
+	beside     sample // the baseline in the seconds in which the canary had requests
 	earlier    sample // the route's requests before the canary began
 
 	// unfiltered tests the last share with all of its clients. The canary has served so many requests there, and judged
@@ -39,6 +40,9 @@ type limits struct {
 func (c *comparison) add(p pair, second int, margin float64, outage bool) {
 	c.concurrent.add(p, margin)
 	c.all = c.all.plus(p)
+	if p[canary].n > 0 {
+		c.beside = c.beside.plus(p[baseline])
+	}
 	c.alone = c.alone || p[canary].n > 0 && p[baseline].n == 0
 	for group, s := range p {
 		if s.n > 0 {
@@ -137,6 +141,9 @@ func (c *comparison) rejectsFinally(l limits) bool {
 	p := c.totals(l)
 	if p[canary].failed == p[canary].n && c.all[canary].n >= Enough { // only the baseline has succeeded outside bursts
 		p[canary] = c.all[canary]
+		if c.beside.rate() > p[baseline].rate() {
+			p[baseline] = c.beside
+		}
 	}
 	return p[canary].failed >= finalFailures && p.differs(alphaFinal/l.tests) && p.excess(l.margin) > 2 || c.failing(l)
 }
