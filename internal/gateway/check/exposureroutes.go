@@ -113,6 +113,9 @@ func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
 		removed := len(found)
 		found = t.added.Overlapping(found, key, &t.budget)
 		for n, other := range found {
+			if slices.Contains(other.route.Resource.Methods, http.MethodHead) && onlyGET(p) && !t.moved[p] {
+				t.contenders[p.Resource.Name] = d.route(p.Resource.Name) // whatever its rank, its guards decide where HEAD goes
+			}
 			if order := own.host.Compare(other.host); order < 0 || order == 0 && outranks(own.pattern(), other.pattern()) || t.moved[p] {
 				continue
 			}
@@ -211,9 +214,25 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 		if method == http.MethodHead && slices.Contains(o.methods, http.MethodGet) {
 			continue
 		}
-		example, ok := overlap.Find(from, to, &t.budget, func(path string) *overlap.Set {
+		joinsGET := false
+		rival := func(path string) *overlap.Set {
+			if method == http.MethodHead && o.from.Resource.Answers(method) {
+				old, next := t.stored.Router.Find(q, method, path), after.Find(q, method, path)
+				joinsGET = joinsGET || old != nil && onlyGET(old.Route) || next != nil && onlyGET(next.Route)
+			}
 			return cmp.Or(pair.from.rival(t.stored.Router, q, method, path), pair.to.rival(after, q, method, path))
-		})
+		}
+		example, ok := overlap.Find(from, to, &t.budget, rival)
+		if !ok && joinsGET { // the search has excluded a GET route's paths, but it gets no HEAD where another one shadows it
+			prefix := max(commonPrefix([]*router.Route{o.from}), commonPrefix([]*router.Route{o.to})) // the longer one
+			for _, rt := range []*router.Router{t.stored.Router, after} {
+				rt.VisitPrefix(prefix, func(c *router.Entry) {
+					if !ok && t.budget.Spend(1) && onlyGET(c.Route) {
+						example, ok = overlap.Find(from, overlap.Path(*c.Pattern()), &t.budget, rival)
+					}
+				})
+			}
+		}
 		if ok {
 			o.methods, o.paths = append(o.methods, method), func() string { return pair.describePaths(example) }
 		}
@@ -222,6 +241,11 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 		t.openings = append(t.openings, o)
 	}
 	return o.methods != nil
+}
+
+// onlyGET reports whether a route serves HEAD only because it serves GET.
+func onlyGET(p *router.Route) bool {
+	return p.Resource.Answers(http.MethodGet) && !p.Resource.Answers(http.MethodHead)
 }
 
 // rival returns nil if the router sends a request to the endpoint, and otherwise the paths that go elsewhere with it.
