@@ -55,6 +55,7 @@ func TestExposure(t *testing.T) {
 		"a parameter is renamed":      {`route a GET /{x} {"login":{},"when":"{path.x}"}`, `route a GET /{y} {"login":{},"when":"{path.x}"}`, "GET /{y} may admit more clients: the condition of login depends on the route (route a)"},
 		"the hosts of a route stay":   {"namespace n; route n/b * /*; domain n/d *.b.io;" + a + "login @*.b.io", "domain n/d *.io", ""},
 		"HEAD passes a shadowed GET":  {"route b HEAD /*; route c GET /a; route d GET /{p} login; route a HEAD /{p} login", "-route a", "HEAD /{p}" + taken},
+		"HEAD leaves a route for *":   {"route b HEAD /*; route c GET /a.c; route d GET /{p} login; route a * /{p}.c login", "-route a", "HEAD /{p}.c" + taken},
 		"HEAD falls to a wider route": {"route b HEAD /*; route c GET /a/; route a GET /a/* login", "-route a", "HEAD /a/*" + taken},
 		"a host of no route moves":    {"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d b.io", ""},
 		"the host of a route moves":   {"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d *.io", "GET /a on a.io" + moved},

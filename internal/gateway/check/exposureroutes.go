@@ -61,6 +61,7 @@ type takeovers struct {
 	moved          map[*router.Route]bool   // stored routes whose patterns are removed
 	contenders     map[string]*router.Route // new routes that can get the requests in question
 	pairs          []takeover
+	gets           *overlap.Index[endpoint] // built by findShadowedHEAD
 }
 
 // newTakeovers pairs the removed endpoints with the added ones.
@@ -106,16 +107,17 @@ func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
 	t.budget.Grant(len(t.stored.Routes) * patternBudget)
 	var key overlap.Key
 	var found []endpoint
+	var gets []string // whatever their rank, their guards decide where HEAD goes
 	visit := func(c *router.Entry) {
 		p, own := c.Route, endpoint{c.Route, c.Index, c.Host}
 		key = own.key(key)
 		found = t.removed.Overlapping(found[:0], key, &t.budget)
 		removed := len(found)
 		found = t.added.Overlapping(found, key, &t.budget)
+		if len(found) > 0 && onlyGET(p) && !t.moved[p] {
+			gets = append(gets, p.Resource.Name)
+		}
 		for n, other := range found {
-			if slices.Contains(other.route.Resource.Methods, http.MethodHead) && onlyGET(p) && !t.moved[p] {
-				t.contenders[p.Resource.Name] = d.route(p.Resource.Name) // whatever its rank, its guards decide where HEAD goes
-			}
 			if order := own.host.Compare(other.host); order < 0 || order == 0 && outranks(own.pattern(), other.pattern()) || t.moved[p] {
 				continue
 			}
@@ -129,6 +131,11 @@ func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
 		}
 	}
 	t.stored.Router.VisitPrefix(prefix, visit)
+	if slices.ContainsFunc(t.pairs, func(p takeover) bool { return p.from.route.Resource.Answers(http.MethodHead) }) {
+		for _, name := range gets {
+			t.contenders[name] = d.route(name)
+		}
+	}
 }
 
 // commonPrefix returns plain ASCII text with which all paths of the routes begin.
@@ -223,15 +230,10 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			return cmp.Or(pair.from.rival(t.stored.Router, q, method, path), pair.to.rival(after, q, method, path))
 		}
 		example, ok := overlap.Find(from, to, &t.budget, rival)
-		if !ok && joinsGET { // the search has excluded a GET route's paths, but it gets no HEAD where another one shadows it
-			prefix := max(commonPrefix([]*router.Route{o.from}), commonPrefix([]*router.Route{o.to})) // the longer one
-			for _, rt := range []*router.Router{t.stored.Router, after} {
-				rt.VisitPrefix(prefix, func(c *router.Entry) {
-					if !ok && t.budget.Spend(1) && onlyGET(c.Route) {
-						example, ok = overlap.Find(from, overlap.Path(*c.Pattern()), &t.budget, rival)
-					}
-				})
-			}
+		if !ok && joinsGET {
+			example, ok = t.findShadowedHEAD(pair, rival, func(path string) bool {
+				return t.stored.Router.Find(q, method, path) != nil && after.Find(q, method, path) != nil
+			})
 		}
 		if ok {
 			o.methods, o.paths = append(o.methods, method), func() string { return pair.describePaths(example) }
@@ -241,11 +243,6 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 		t.openings = append(t.openings, o)
 	}
 	return o.methods != nil
-}
-
-// onlyGET reports whether a route serves HEAD only because it serves GET.
-func onlyGET(p *router.Route) bool {
-	return p.Resource.Answers(http.MethodGet) && !p.Resource.Answers(http.MethodHead)
 }
 
 // rival returns nil if the router sends a request to the endpoint, and otherwise the paths that go elsewhere with it.

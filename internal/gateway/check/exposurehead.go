@@ -1,0 +1,48 @@
+package check
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+)
+
+// onlyGET reports whether a route serves HEAD only because it serves GET.
+func onlyGET(p *router.Route) bool {
+	return p.Resource.Answers(http.MethodGet) && !p.Resource.Answers(http.MethodHead)
+}
+
+// findShadowedHEAD continues a search that has excluded all paths of a GET route because it got a HEAD request. That route
+// gets no HEAD where another GET route shadows it, so the paths of each are searched.
+func (t *takeovers) findShadowedHEAD(pair takeover, rival func(path string) *overlap.Set, served func(path string) bool) (string, bool) {
+	if t.gets == nil {
+		t.gets = new(overlap.Index[endpoint])
+		for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(t.moved)), maps.Values(t.contenders)) {
+			for get := range endpoints(p) {
+				if onlyGET(p) {
+					t.gets.Add(get.key(nil), get)
+				}
+			}
+		}
+	}
+	narrower := pair.from
+	if overlap.Path(pair.to.pattern()).Within(overlap.Path(pair.from.pattern()), &t.budget) {
+		narrower = pair.to
+	}
+	paths, gets := overlap.Path(narrower.pattern()), t.gets.Overlapping(nil, narrower.key(nil), &t.budget)
+	slices.SortFunc(gets, endpoint.compare)
+	for _, get := range gets {
+		example, ok := overlap.Find(paths, overlap.Path(get.pattern()), &t.budget, func(path string) *overlap.Set {
+			if !served(path) {
+				return paths // rival would exclude such paths one at a time
+			}
+			return rival(path)
+		})
+		if ok {
+			return example, true
+		}
+	}
+	return "", false
+}
