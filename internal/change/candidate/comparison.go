@@ -141,7 +141,7 @@ func (c *comparison) rejectsFinally(l limits) bool {
 	p := c.totals(l)
 	if p[canary].failed == p[canary].n && c.all[canary].n >= Enough { // only the baseline has succeeded outside bursts
 		p[canary] = c.all[canary]
-		if c.beside.rate() > p[baseline].rate() {
+		if c.beside.failed >= enoughFailures && c.beside.rate() > p[baseline].rate() {
 			p[baseline] = c.beside
 		}
 	}

@@ -182,18 +182,19 @@ func TestReportIsBounded(t *testing.T) {
 
 // Successes of the baseline alone do not show that the canary has recovered from a burst.
 func TestCanaryWithoutSuccess(t *testing.T) {
-	for shared, want := range map[int]string{0: Aborted, 5: Promoted} {
+	for shared, want := range map[int]string{0: Aborted, 1: Aborted, 25: Promoted} {
 		r := newRun(1, time.Minute, 1)
 		state, _ := r.play(1000, func(second int) {
 			if second >= 20 && second < 25 {
 				r.send("r", true, 5, 5, 500)
-				r.send("r", false, shared, shared, 500)
+				n := (shared + second - 20) / 5
+				r.send("r", false, n, n, 500)
 			} else {
 				r.send("r", false, 5, 0, 0)
 			}
 		})
 		if state != want {
-			t.Errorf("beside %d failures of the baseline a second: got %s, want %s", shared, state, want)
+			t.Errorf("beside %d failures of the baseline: got %s, want %s", shared, state, want)
 		}
 	}
 }
