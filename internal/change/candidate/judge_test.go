@@ -182,7 +182,7 @@ func TestReportIsBounded(t *testing.T) {
 
 // Successes of the baseline alone do not show that the canary has recovered from a burst.
 func TestCanaryWithoutSuccess(t *testing.T) {
-	for shared, want := range map[int]string{0: Aborted, 1: Aborted, 25: Promoted} {
+	for shared, want := range map[int]string{0: Aborted, 1: Aborted, 4: Aborted, 5: Promoted, 25: Promoted} {
 		r := newRun(1, time.Minute, 1)
 		state, _ := r.play(1000, func(second int) {
 			if second >= 20 && second < 25 {
