@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -158,6 +160,31 @@ func TestStalledUploadsAreNoUpstreamFailures(t *testing.T) {
 		}
 		if h := g.health("s"); !h.Upstreams[0].Healthy || h.Upstreams[0].Fails != 0 {
 			t.Errorf("%s: %+v", framing, h)
+		}
+	}
+}
+
+// A site of the same Caddy passes its first active check. Caddy starts its apps in random order, hence the repetition.
+func TestActiveCheckOfOwnSite(t *testing.T) {
+	t.Parallel()
+	text := strings.NewReplacer("storage memory", "resources own.yaml", "\tdgate\n", "\tlog\n\trespond ok\n").Replace(caddyfile)
+	g := &gateway{harness.New(t, text), t}
+	resources := `services: [{name: s, urls: ["` + g.Site + `"], proxy: {health_checks: {active: {uri: /own, interval: 1h, timeout: 1m}}}}]`
+	if err := os.WriteFile(filepath.Join(g.Dir, "own.yaml"), []byte(resources), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 8 {
+		if err := g.Start(); err != nil {
+			t.Fatal(err)
+		}
+		if err := g.AwaitLog(fmt.Sprintf(`(?s)("uri":"/own".*){%d}|fails its health checks`, i+1)); err != nil {
+			t.Fatal(err)
+		}
+		if h := g.health("s"); len(h.Problems) > 0 {
+			t.Fatalf("start %d: %+v", i+1, h.Problems)
+		}
+		if err := g.Stop(); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

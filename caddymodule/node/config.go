@@ -58,6 +58,9 @@ type Config struct {
 	ctx    caddy.Context
 	events *caddyevents.App
 	began  atomic.Bool // all apps of the configuration have started
+
+	startup    context.Context // ends when they have, or when one has failed to
+	endStartup context.CancelFunc
 }
 
 // NewConfig returns the Config for ctx and registers its metrics and event handlers. It does not change the node's
@@ -71,6 +74,7 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 		return nil, fmt.Errorf("events: %w", err)
 	}
 	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App)}
+	c.startup, c.endStartup = context.WithCancel(ctx)
 	for _, name := range []string{"started", "stopping"} {
 		if err = c.events.On(name, c); err != nil {
 			return nil, err
@@ -85,6 +89,7 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 	if event.Name() == "started" {
 		c.began.Store(true)
+		c.endStartup()
 		// Apply the backup settings only after a successful start. A configuration that fails to start must not delete
 		// old backups.
 		c.node.Backups.Configure(c.Backup)
@@ -105,6 +110,7 @@ func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 func (n *Node) Prepare(c *Config) error {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
+	c.Gateway.Started = c.startup.Done()
 	if n.Open() {
 		return n.Keys.Learn(c.KEKs)
 	}

@@ -42,6 +42,8 @@ type Options struct {
 	Scripted  upstream.Forwarder
 	Discover  bool
 	Resolvers []string
+	// Started is as in [upstream.Options].
+	Started <-chan struct{}
 	// Policies compiles the steps and conditions of resources. It may be nil.
 	Policies Policies
 	// Precompile compiles modules in the background instead of on their first request.
@@ -124,7 +126,7 @@ func (g *Gateway) Configure(options Options) {
 	defer g.swapping.Unlock()
 	g.pools.Configure(upstream.Options{
 		Proxies: options.Proxies, Scripted: options.Scripted, Discover: options.Discover, Resolvers: options.Resolvers,
-		Tags: tags, MaxBody: cmp.Or(options.Limits.Body, js.DefaultBody), Logger: options.Logger,
+		Tags: tags, MaxBody: cmp.Or(options.Limits.Body, js.DefaultBody), Logger: options.Logger, Started: options.Started,
 	})
 	options.keep(g.table.Load())
 	g.Scripts.Configure(script.Options{Limits: options.Limits, Env: strings.Join(options.Env, ","), Logger: options.Logger})

@@ -69,16 +69,22 @@ type subject struct {
 func (c *checker) run(ctx context.Context) {
 	ticker := time.NewTicker(cmp.Or(time.Duration(c.Interval), checkInterval))
 	defer ticker.Stop()
-	for {
+	// The upstream may be a site of this process that is not listening yet. A first check that is refused during startup
+	// therefore does not count, and is repeated when startup ends.
+	for starting := c.pools.options.Load().starting(); ; starting = nil {
+		var repeat <-chan struct{}
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
 			p := &probe{subject: c.subject.Load(), prober: prober}
 			result, passed := c.check(ctx, p)
-			if c.record(ctx, result, passed, p.connected) {
+			if starting != nil && p.refused {
+				repeat = starting
+			} else if c.record(ctx, result, passed, p.connected) {
 				prober.Changed(p.address, passed)
 			}
 		}
 		select {
 		case <-ticker.C:
+		case <-repeat:
 		case <-ctx.Done():
 			return
 		}
@@ -167,6 +173,7 @@ type probe struct {
 	prober    Prober
 	address   string
 	connected bool // to the upstream's own port
+	refused   bool // the connection failed before the check timed out
 }
 
 // RoundTrip implements [http.RoundTripper]. Only the upstream's own address gets the credential. A check on another port
@@ -191,5 +198,6 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	res, err := p.prober.Probe(p.service, credentials.transport(p.target), out)
 	p.connected = p.connected || own && err == nil
+	p.refused = err != nil && req.Context().Err() == nil // Caddy's DialError hides the exact cause
 	return res, err
 }

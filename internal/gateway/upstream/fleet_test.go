@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"syscall"
 	"testing/iotest"
 	"time"
 
@@ -51,7 +52,7 @@ type fleet struct {
 	mu      sync.Mutex
 	service *Service
 	modes   []string
-	checks  func(upstream int) int // returns the status of an active check
+	checks  func(upstream int) int // returns the status of an active check, or 0 to refuse its connection
 }
 
 // visit is what one upstream did and got.
@@ -191,7 +192,11 @@ func indexOf(r *http.Request) int { return int(r.URL.Hostname()[len("192.0.2.")]
 func (c *client) Probe(_ *Proxied, _ TransportKey, r *http.Request) (*http.Response, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return &http.Response{StatusCode: c.checks(indexOf(r)), Body: io.NopCloser(strings.NewReader("ready"))}, nil
+	status := c.checks(indexOf(r))
+	if status == 0 {
+		return nil, syscall.ECONNREFUSED
+	}
+	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader("ready"))}, nil
 }
 
 // Changed implements [Prober].

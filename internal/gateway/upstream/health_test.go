@@ -290,3 +290,41 @@ func TestFirstActiveCheck(t *testing.T) {
 		}
 	})
 }
+
+// Only a first check that is refused during startup is repeated instead of counted.
+func TestActiveCheckDuringStartup(t *testing.T) {
+	for name, c := range map[string]struct {
+		startup       time.Duration
+		during, after int     // the results of checks
+		want          [2]bool // healthy just before and after the end of startup
+	}{
+		"own site":     {time.Second, 0, 200, [2]bool{true, true}},
+		"dead":         {time.Second, 0, 0, [2]bool{true, false}},
+		"failing":      {time.Second, 500, 200, [2]bool{false, false}},
+		"slow startup": {checkInterval + time.Second, 0, 0, [2]bool{false, false}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, started := newFleet(resource.Service{}, responds), make(chan struct{})
+			defer f.pools.Close()
+			options, end := *f.pools.options.Load(), time.Now().Add(c.startup)
+			options.Started = started
+			f.pools.Configure(options)
+			f.checks = func(int) int {
+				if time.Now().Before(end) {
+					return c.during
+				}
+				return c.after
+			}
+			res := withChecks(`"active": {"uri": "/health"}`)
+			res.URLs = f.service.Resource.URLs
+			f.edit(res)
+			time.Sleep(c.startup)
+			before := f.health(0).Healthy
+			close(started)
+			synctest.Wait()
+			if got := [2]bool{before, f.health(0).Healthy}; got != c.want {
+				t.Errorf("%s: healthy before and after the end of startup: %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}

@@ -21,6 +21,19 @@ type Options struct {
 	Tags      []string    // the value of X-DGate-Tags, or nil
 	MaxBody   int64       // the largest request body that is buffered for retryOn
 	Logger    *zap.Logger // required
+
+	// Started is closed once the sites of this process are listening. It is nil if there are none.
+	Started <-chan struct{}
+}
+
+// starting returns Started while it is open, and nil afterwards.
+func (o *Options) starting() <-chan struct{} {
+	select {
+	case <-o.Started:
+		return nil
+	default:
+		return o.Started
+	}
 }
 
 // Pools holds what outlives a compiled service: the health of upstreams, the lookups of discovery, and open tunnels.
