@@ -59,7 +59,7 @@ type Config struct {
 	events *caddyevents.App
 	began  atomic.Bool // all apps of the configuration have started
 
-	startup    context.Context // ends when they have, or when one has failed to
+	startup    context.Context // ends when they have, or when the configuration is unloaded
 	endStartup context.CancelFunc
 }
 
@@ -74,7 +74,7 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 		return nil, fmt.Errorf("events: %w", err)
 	}
 	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App)}
-	c.startup, c.endStartup = context.WithCancel(ctx)
+	c.startup, c.endStartup = context.WithCancel(context.WithoutCancel(ctx))
 	for _, name := range []string{"started", "stopping"} {
 		if err = c.events.On(name, c); err != nil {
 			return nil, err
@@ -152,6 +152,7 @@ func (n *Node) config() *Config {
 // Unconfigure removes c from the node when Caddy unloads it. If c's settings are still in effect while an older
 // configuration remains, c was a failed reload, and the older configuration's settings are restored.
 func (n *Node) Unconfigure(c *Config) {
+	defer c.endStartup() // last, so that repeated health checks use the restored settings
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
 	rest := slices.DeleteFunc(slices.Clone(*n.configs.Load()), func(other *Config) bool { return other == c })
